@@ -6,7 +6,7 @@ export const plugin: Plugin = {
   version: '1',
   needs: [],
   provides: ['files', 'roost.volume-status', 'roost.file-tables', 'roost.volume-owners'],
-  settings: ['disks', 'empty-catalogs', 'http', 'port', 'store'],
+  settings: ['disks', 'empty-catalogs', 'http', 'port', 'repair-rate', 'store'],
   data: {
     // An unfinished transfer would be repeated over newer files. A restored node starts with the disks that it finds.
     isSkipped: (name) => ['transfers', 'disks', 'store/incoming', 'store/damaged'].includes(name),
@@ -21,7 +21,10 @@ export const plugin: Plugin = {
   consoleActions: async () => (await import('./commands/index.ts')).loadConsoleActions(),
   plainRoutes: async () => (await import('./commands/index.ts')).loadPlainRoutes(),
   routeTable: async () => (await import('./service/index.ts')).FILE_ROUTES,
-  formats: async () => ({ CatalogFormat: (await import('./service/index.ts')).CATALOG_FORMAT }),
+  async formats(settings = {}) {
+    const { CATALOG_FORMAT, repairRateAttributes } = await import('./service/index.ts')
+    return { CatalogFormat: CATALOG_FORMAT, ...repairRateAttributes(settings) }
+  },
   start: async (host) => (await import('./service/index.ts')).startFiles(host),
 }
 

@@ -39,6 +39,6 @@ export async function startPlugins(
 export async function loadFormats(configured: DaemonOptions['plugins'], builtIn: BuiltInPlugins): Promise<Attributes> {
   const formats = {}
   for (const [name, load] of Object.entries(builtIn))
-    if (name in configured) Object.assign(formats, await (await load()).formats?.())
+    if (name in configured) Object.assign(formats, await (await load()).formats?.(configured[name] || {}))
   return formats
 }

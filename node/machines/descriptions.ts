@@ -48,6 +48,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   NodePolicy: 'version of its own policy',
   BatchSystem: 'the batch system it represents',
   Partition: 'its batch partition or queue',
+  RepairRate: 'bytes per second that its owner allows for the repair of volumes',
   Bandwidth: 'network speed in bit/s',
   RoundTripMs: 'round trip from this machine',
   FreeCores: 'cores not allocated to jobs',

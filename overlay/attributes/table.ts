@@ -65,7 +65,7 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   // The node's environment modules: their names or, if there are many, a Bloom filter of them.
   ...known(false, 'set', undefined, 'ModuleNames', 'ModuleFilter'),
   // The newest job and catalog formats that the node reads; see `announcedFormat`.
-  ...known(false, 'integer', undefined, 'JobFormat', 'CatalogFormat'),
+  ...known(false, 'integer', undefined, 'JobFormat', 'CatalogFormat', 'RepairRate'),
   // The kinds of alert notification that the node sends for other members. Absent if it evaluates no alert rules.
   ...known(false, 'set', undefined, 'AlertChannels'),
   // The version of the node's own policy. Absent if it has none.

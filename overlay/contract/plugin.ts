@@ -49,8 +49,8 @@ export interface Plugin {
   plainRoutes?(): Promise<PlainRoutes>
   /** Loads the rules of a built-in plugin's routes without starting it, for a process that signs requests. */
   routeTable?(): Promise<RouteTable>
-  /** Loads the attributes that name a built-in plugin's formats. The node announces them even while it is not running. */
-  formats?(): Promise<Readonly<Record<string, number>>>
+  /** Loads the attributes that name a built-in plugin's formats and limits. The node announces them even if it fails. */
+  formats?(settings?: Readonly<Record<string, unknown>>): Promise<Readonly<Record<string, number>>>
   /** Starts the plugin. If this rejects, its protocols are unmounted and the daemon continues without it. */
   start(host: Host): Promise<RunningPlugin>
 }

@@ -5,15 +5,16 @@ import type { CommandContext } from '../../overlay/contract/index.ts'
 import { Failures, replaceEntry, TreeCopy, type Placement, type TreeEntry } from '../copy/index.ts'
 import { below } from '../protocol/index.ts'
 import type { TransferLocation, TransferReport } from '../service/index.ts'
+import { BandwidthLimit, type LimitOptions } from './bandwidth-limit.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, nameOf, textOf, within, type GridPath } from './grid-path.ts'
 import { makeLocalDirectory, openLocalFile, openStandardInput, STDIN } from './local-file.ts'
 import { Tally } from './tally.ts'
 import { asDirectory, locationOf, printStarted, startTransfer, waitForTransfer } from './transfers.ts'
-import { Download, LocalTree, upload, volumeCopier, VolumeTree } from './trees/index.ts'
+import { Download, LocalTree, upload, volumeCopier, VolumeTree, withRoomCheck } from './trees/index.ts'
 
-export interface CopyOptions {
+export interface CopyOptions extends LimitOptions {
   /** Copies directories with their contents. */
   readonly recursive?: true
   /** Lets a file replace a directory that is not empty. `get` needs it to replace any local entry. */
@@ -28,7 +29,8 @@ export async function put(
   options: CopyOptions,
 ): Promise<void> {
   const to = gridPath(target)
-  const [local, volume, tally] = [new LocalTree(), new VolumeTree(context, to.volume), new Tally(context.output)]
+  const [local, volume] = [new LocalTree(), new VolumeTree(context, to.volume)]
+  const tally = new Tally(context.output, BandwidthLimit.of(options, context))
   const failures = new Failures(tally)
   // Unlike `sync`, `put` may be given an unrelated file that happens to have the same size and time.
   const rules = {
@@ -37,10 +39,22 @@ export async function put(
     tally,
     failures,
   } as const
-  const copying = new TreeCopy(upload(local, volume, tally, { readsBack: !options.recursive }), rules)
   const location = destinationResolver(volume.grid, to, sources.length)
+  const pathFor = async (text: string): Promise<string> =>
+    (await location(text === STDIN ? undefined : basename(join(text, '.')).replace(/^\.\.$/, '.'))).path
+  const placeAll = async (): Promise<Placement[]> => {
+    const tops: Placement[] = []
+    for (const text of sources.filter((one) => one !== STDIN)) {
+      const [source, path] = [await local.find(text), await pathFor(text)]
+      if (source?.type === 'file' || (source?.type === 'directory' && options.recursive))
+        tops.push(await placeIn(volume, source, { path, isNamed: path === to.path }))
+    }
+    return tops
+  }
+  const copier = upload(local, volume, tally, { readsBack: !options.recursive })
+  const copying = new TreeCopy(withRoomCheck(copier, volume, rules, placeAll), rules)
   for (const text of sources) {
-    const { path } = await location(text === STDIN ? undefined : basename(join(text, '.')).replace(/^\.\.$/, '.'))
+    const path = await pathFor(text)
     const source = text === STDIN ? undefined : local.require(text)
     if (source && source.type !== 'special') {
       requireRecursive(options, source, text)
@@ -66,7 +80,7 @@ export async function get(
   options: CopyOptions,
 ): Promise<void> {
   const grid = new GridFiles(context)
-  const tally = new Tally(context.output)
+  const tally = new Tally(context.output, BandwidthLimit.of(options, context))
   const found = await stat(target).catch(() => undefined)
   const isDirectory = found?.isDirectory() ?? target.endsWith('/')
   // A download is renamed over its target, which would destroy a device such as /dev/null.

@@ -2,15 +2,21 @@ import { stat } from 'node:fs/promises'
 import type { Readable } from 'node:stream'
 import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
+import { BandwidthLimit, type LimitOptions } from './bandwidth-limit.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath } from './grid-path.ts'
 import { openLocalFile, openStandardInput, readLocal, STDIN } from './local-file.ts'
 import { Tally } from './tally.ts'
 
 /** Implements `roost fs put --append`. Appends each source atomically, even if there are concurrent writers. */
-export async function append(context: CommandContext, sources: readonly string[], target: string): Promise<void> {
+export async function append(
+  context: CommandContext,
+  sources: readonly string[],
+  target: string,
+  options: LimitOptions = {},
+): Promise<void> {
   const grid = new GridFiles(context)
-  const tally = new Tally(context.output)
+  const tally = new Tally(context.output, BandwidthLimit.of(options, context))
   for (const source of sources) {
     const bytes = source === STDIN ? openStandardInput() : (await openSource(source)).bytes
     tally.written(await grid.write(gridPath(target), tally.counting(bytes), { method: 'POST' }))
@@ -23,7 +29,7 @@ export async function append(context: CommandContext, sources: readonly string[]
 export async function overwrite(
   context: CommandContext,
   sources: readonly string[],
-  { target, offset }: { readonly target: string; readonly offset: number },
+  { target, offset, ...options }: LimitOptions & { readonly target: string; readonly offset: number },
 ): Promise<void> {
   const [source] = sources
   if (sources.length !== 1 || source === undefined || source === STDIN || !Number.isSafeInteger(offset))
@@ -34,7 +40,7 @@ export async function overwrite(
       hint: 'save the data to a file first',
     })
   const grid = new GridFiles(context)
-  const tally = new Tally(context.output)
+  const tally = new Tally(context.output, BandwidthLimit.of(options, context))
   const { bytes, sizeBytes } = await openSource(source)
   tally.expect(sizeBytes)
   if (sizeBytes > 0) {

@@ -16,16 +16,17 @@ import {
   type TreeEntry,
 } from '../copy/index.ts'
 import { below, SNAPSHOTS_NAME, withoutSlash } from '../protocol/index.ts'
+import { BandwidthLimit, type LimitOptions } from './bandwidth-limit.ts'
 import { CopyEstimate } from './copy-estimate.ts'
 import { countText, nameText, sizeText } from './format.ts'
 import { parseGridPath } from './grid-path.ts'
 import { Tally } from './tally.ts'
-import { Download, LocalTree, upload, volumeCopier, VolumeTree } from './trees/index.ts'
+import { Download, LocalTree, upload, volumeCopier, VolumeTree, withRoomCheck } from './trees/index.ts'
 
 /** The size limit for the file of `--exclude-from`. */
 const PATTERNS_BYTES_MAX = 1_048_576
 
-export interface MirrorOptions {
+export interface MirrorOptions extends LimitOptions {
   readonly delete?: true
   readonly force?: true
   readonly dryRun?: true
@@ -66,9 +67,13 @@ export async function sync(
     const top = await place({ source: entry, relative }, to, options)
     const parts = to.tree instanceof LocalTree && entry.type === 'file' && !options.dryRun ? to.tree.parts : undefined
     await parts?.scanBeside(top.path)
-    await new TreeCopy(copier, { ...mirror.rules, comparison: options.checksum ? 'contents' : 'time', isExcluded }).run(
-      top,
-    )
+    const rules: CopyRules = { ...mirror.rules, comparison: options.checksum ? 'contents' : 'time', isExcluded }
+    const placeAgain = async (): Promise<Placement[]> => [
+      await place({ source: entry, relative }, to, { dryRun: true }),
+    ]
+    const isUpload = from.tree instanceof LocalTree
+    const checked = isUpload && to.tree instanceof VolumeTree && withRoomCheck(copier, to.tree, rules, placeAgain)
+    await new TreeCopy(checked || copier, rules).run(top)
     parts?.removeFor(top.path)
   }
   mirror.end(await estimate?.time(from.tree, to.tree))
@@ -122,8 +127,9 @@ class Mirror {
   readonly #listsChanges: boolean
   readonly #counts: Record<Change, number> = { create: 0, update: 0, metadata: 0, delete: 0 }
 
-  constructor({ output }: CommandContext, options: MirrorOptions, estimate?: CopyEstimate) {
-    const tally = new Tally(output)
+  constructor(context: CommandContext, options: MirrorOptions, estimate?: CopyEstimate) {
+    const { output } = context
+    const tally = new Tally(output, BandwidthLimit.of(options, context))
     this.#estimate = estimate
     this.#output = output
     this.#listsChanges = options.verbose ?? options.dryRun ?? false

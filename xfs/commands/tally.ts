@@ -1,10 +1,13 @@
 import type { Output } from '../../overlay/contract/index.ts'
 import type { TransferReport } from '../service/index.ts'
+import type { BandwidthLimit } from './bandwidth-limit.ts'
 import { sizeText, completedText } from './format.ts'
 import { barText, ProgressLine } from '../../lib/terminal/index.ts'
 
 /** Counts the files and bytes that a command copies, and shows progress on stderr. */
 export class Tally {
+  /** The limit that `counting` applies, and that data which bypasses it must obey too. */
+  readonly limit: BandwidthLimit | undefined
   readonly #output: Output
   readonly #line: ProgressLine
   #filesCount = 0
@@ -13,7 +16,8 @@ export class Tally {
   #expectedBytes = 0
   #hasSingleCopy = false
 
-  constructor(output: Output) {
+  constructor(output: Output, limit?: BandwidthLimit) {
+    this.limit = limit
     this.#output = output
     this.#line = new ProgressLine(output)
   }
@@ -25,10 +29,11 @@ export class Tally {
 
   /** Passes a stream through and counts its bytes. */
   async *counting(body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
-    for await (const bytes of body) {
-      this.bytes(bytes.length)
-      yield bytes
-    }
+    for await (const whole of body)
+      for await (const bytes of this.limit?.paced(whole) ?? [whole]) {
+        this.bytes(bytes.length)
+        yield bytes
+      }
   }
 
   bytes(count: number): void {

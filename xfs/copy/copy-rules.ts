@@ -24,7 +24,7 @@ export interface CopyRules {
   readonly isMove?: boolean
   readonly isDryRun?: boolean
   readonly isExcluded?: Filter
-  readonly onChange?: (change: Change, relativePath: string, entry: TreeEntry) => void
+  readonly onChange?: (change: Change, relativePath: string, entry: TreeEntry, replaced?: TreeEntry) => void
   readonly tally: CopyTally
   readonly failures: Failures
 }

@@ -277,7 +277,7 @@ export class TreeCopy {
         await overwriteFile(this.#to, existing, create)
       else await replaceEntry(this.#to, existing, create, empty)
     }
-    this.#rules.onChange?.(existing ? 'update' : 'create', relative, item.source)
+    this.#rules.onChange?.(existing ? 'update' : 'create', relative, item.source, existing)
   }
 
   async #requireReplaceable(existing: TreeEntry): Promise<void> {

@@ -257,15 +257,13 @@ export class Files {
   }
 
   /** Returns why a write would be refused. A refusal is an answer here, so the audit log does not record it. */
-  async writable(name: string, file: WritableQuery, member: Member): Promise<Writable> {
-    try {
-      await this.#dependencies.writer.check(this.#use(name, member), file)
-      return {}
-    } catch (thrown) {
-      const { code, message, hint } = asRoostError(thrown)
-      if (!WRITE_REFUSAL.test(code)) throw thrown
-      return { refusal: { code, message, hint } }
-    }
+  writable(name: string, file: WritableQuery, member: Member): Promise<Writable> {
+    return refusalOf(this.#dependencies.writer.check(this.#use(name, member), file))
+  }
+
+  /** Returns why an upload would not fit. */
+  room(name: string, growth: Parameters<FileWriter['checkRoom']>[1], member: Member): Promise<Writable> {
+    return refusalOf(this.#dependencies.writer.checkRoom(this.#use(name, member), growth))
   }
 
   async write(
@@ -294,6 +292,17 @@ export class Files {
 
   #of(name: string): Volume {
     return this.#dependencies.volumes.of(name)
+  }
+}
+
+async function refusalOf(checking: Promise<void>): Promise<Writable> {
+  try {
+    await checking
+    return {}
+  } catch (thrown) {
+    const { code, message, hint } = asRoostError(thrown)
+    if (!WRITE_REFUSAL.test(code)) throw thrown
+    return { refusal: { code, message, hint } }
   }
 }
 

@@ -24,3 +24,4 @@ export type { NewTransfer, TransferLocation, TransferReport } from './transfers/
 export type { S3Key, S3KeyRequest, S3Listener, S3Report, S3Status } from './s3-routes.ts'
 export { CATALOG_FORMAT } from '../protocol/index.ts'
 export type { SpaceList } from './space-routes.ts'
+export { repairRateAttributes } from './repair-rate.ts'

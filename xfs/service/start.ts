@@ -61,6 +61,7 @@ import { snapshotRoutes } from './snapshot-routes.ts'
 import { spaceRoutes, StoreSpaces } from './space-routes.ts'
 import { transferRoutes, Transfers } from './transfers/index.ts'
 import { treeRoutes } from './trees/index.ts'
+import { requireValidRepairRate } from './repair-rate.ts'
 import { fileTables } from './tables.ts'
 import { TemporaryUrls } from './temporary-urls.ts'
 import { VolumeMaintenance } from './maintenance.ts'
@@ -74,6 +75,7 @@ const COPIES_ADVISED = 3
 
 /** Starts the file plugin by connecting the protocols in `xfs/protocol` to the local disk and the daemon's network. */
 export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
+  requireValidRepairRate(pluginHost.config)
   const stopping = new AbortController()
   const host = { ...dataHost(pluginHost, stopping.signal), createCatalogElsewhere: catalogCreatorOf(pluginHost) }
   pluginHost.policy.declare(FILES_POLICY_SCHEMA)

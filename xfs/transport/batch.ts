@@ -26,7 +26,9 @@ export function asBatch(requests: readonly Frame[]): Frame[] {
  * an object of any size.
  */
 export function isSmallPut({ method, base, via, isBundle }: ObjectRequest, bodyBytes: number): boolean {
-  return method === 'put' && !isBundle && (base ?? via) === undefined && bodyBytes > 0 && bodyBytes <= SMALL_OBJECT_BYTES_MAX
+  return (
+    method === 'put' && !isBundle && (base ?? via) === undefined && bodyBytes > 0 && bodyBytes <= SMALL_OBJECT_BYTES_MAX
+  )
 }
 
 /** Reads the rest of a batch whose first head has been read. Rejects with the same errors as `readHead`. */

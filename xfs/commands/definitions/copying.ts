@@ -4,6 +4,11 @@ import type { CopyOptions, TransferOptions } from '../copy.ts'
 import type { FilterOption, SyncOptions } from '../sync.ts'
 import { PATH, splitDestination, wholeNumber, withMirroring } from './arguments.ts'
 
+const BWLIMIT = [
+  '--bwlimit <rate>',
+  'limit the average rate of file data, in KiB/s or with a unit, such as 10M',
+] as const
+
 export function registerCopying(fs: Command, context: CommandContext): void {
   fs.command('put')
     .description('upload local files to a volume')
@@ -13,6 +18,7 @@ export function registerCopying(fs: Command, context: CommandContext): void {
     )
     .option('-r, --recursive', 'copy directories recursively')
     .option('--force', 'let a file or link replace a directory that is not empty')
+    .option(...BWLIMIT)
     .option('--append', 'append to the destination file, creating it if necessary')
     .option(
       '--at <offset>',
@@ -21,15 +27,17 @@ export function registerCopying(fs: Command, context: CommandContext): void {
     )
     .action(async (paths: string[], options: CopyOptions & { append?: true; at?: number }) => {
       const [sources, target] = splitDestination(paths)
-      if (options.append) await (await import('../put-part.ts')).append(context, sources, target)
+      if (options.append) await (await import('../put-part.ts')).append(context, sources, target, options)
       else if (options.at === undefined) await (await import('../copy.ts')).put(context, sources, target, options)
-      else await (await import('../put-part.ts')).overwrite(context, sources, { target, offset: options.at })
+      else
+        await (await import('../put-part.ts')).overwrite(context, sources, { ...options, target, offset: options.at })
     })
   fs.command('get')
     .description('download files from a volume')
     .argument('<paths...>', 'one or more VOLUME:/PATH, followed by the local destination (default: current directory)')
     .option('-r, --recursive', 'copy directories recursively')
     .option('--force', 'replace existing files, and directories that are in the way of a file')
+    .option(...BWLIMIT)
     .action(async (paths: string[], options: CopyOptions) =>
       (await import('../copy.ts')).get(context, ...splitDestination(paths, '.'), options),
     )
@@ -70,6 +78,7 @@ export function registerMirroring(fs: Command, context: CommandContext): void {
     )
     .option('--include <pattern>', 'exempt files from the excludes that follow; repeatable', collect('include'))
     .option('--exclude-from <file>', 'read exclude patterns from a file, one per line', collect('exclude-from'))
+    .option(...BWLIMIT)
     .option('-a, --archive', 'accepted for compatibility with rsync; always on')
     .action(async (source: string, target: string, options: SyncOptions) =>
       (await import('../sync.ts')).sync(context, source, target, { ...options, filters: filters.splice(0) }),

@@ -51,8 +51,11 @@ export class BundledUploads {
   async #send(uploads: readonly Upload[]): Promise<Outcome[]> {
     const files = uploads.map((upload) => (uploads.length > 1 ? readSmall(upload) : undefined))
     const sent = files.filter((file) => file !== undefined)
+    await this.#tally.limit?.take(sent.reduce((sum, { bytes }) => sum + bytes.length, 0))
     const outcomes = sent.length > 0 ? await this.#to.writeBundle(sent) : []
-    this.#tally.bytes(sent.reduce((sum, { bytes }, at) => sum + (outcomes[at]?.mode === undefined ? 0 : bytes.length), 0))
+    this.#tally.bytes(
+      sent.reduce((sum, { bytes }, at) => sum + (outcomes[at]?.mode === undefined ? 0 : bytes.length), 0),
+    )
     const remaining = outcomes.values()
     return files.map((file) => (file && remaining.next().value) ?? {})
   }

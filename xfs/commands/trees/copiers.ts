@@ -13,13 +13,17 @@ import type { VolumeTree } from './volume-tree.ts'
 /** Concurrent uploads of single files. It is high so that the daemon can send small objects in batches. */
 export const UPLOAD_CONCURRENCY = 64
 
+/** Under a bandwidth limit, more files at once would only delay the first. */
+const LIMITED_CONCURRENCY = 4
+
 /** Copies local files to a volume. With `readsBack`, a file counts as unchanged only if it can still be read. */
 export function upload(from: LocalTree, to: VolumeTree, tally: Tally, { readsBack = false } = {}): FileCopier {
   const bundles = new BundledUploads(to, tally)
-  const slots = new RequestSlots(UPLOAD_CONCURRENCY)
+  const slots = new RequestSlots(tally.limit ? LIMITED_CONCURRENCY : UPLOAD_CONCURRENCY)
   const copyAlone = async (source: TreeEntry, path: string, mode: number): Promise<TreeEntry> => {
     if (source.sizeBytes <= READ_BYTES) {
       const bytes = await readLocal(source.path, () => readFileSync(source.path))
+      await tally.limit?.take(bytes.length)
       const entry = tally.written(await to.write(path, bytes, { ...source, mode }))
       tally.bytes(bytes.length)
       return entry
@@ -51,7 +55,7 @@ export function volumeCopier(from: VolumeTree, to: VolumeTree, tally: Tally): Fi
   return {
     from,
     to,
-    concurrency: isWithin ? 32 : 8,
+    concurrency: isWithin ? 32 : tally.limit ? 1 : 8,
     async copy(source, path, mode) {
       if (!isWithin)
         return tally.written(await to.write(path, tally.counting(await from.read(source)), { ...source, mode }))

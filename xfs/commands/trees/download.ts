@@ -31,12 +31,14 @@ export class Download implements FileCopier {
   readonly from: VolumeTree
   readonly to: LocalTree
   readonly #tally: Tally
-  readonly #slots = new RequestSlots(LARGE_COUNT_MAX)
+  readonly #slots: RequestSlots
 
   constructor(from: VolumeTree, to: LocalTree, tally: Tally) {
     this.from = from
     this.to = to
     this.#tally = tally
+    // Several files that read ahead would exceed a limit for long.
+    this.#slots = new RequestSlots(tally.limit ? 1 : LARGE_COUNT_MAX)
   }
 
   copy(listed: TreeEntry, path: string, mode: number): Promise<undefined> {
@@ -83,9 +85,12 @@ export class Download implements FileCopier {
       fs.ftruncateSync(fd, position)
     }
     this.#tally.expect(source.sizeBytes - position)
-    if (position === 0 && source.sizeBytes >= DELIVERED_BYTES_MIN && (await this.#deliver(source, part, fd))) return
+    const { limit } = this.#tally
+    if (!limit && position === 0 && source.sizeBytes >= DELIVERED_BYTES_MIN && (await this.#deliver(source, part, fd)))
+      return
     let writtenUntil = position
     for await (const bytes of await this.from.read(source, position)) {
+      await limit?.take(bytes.length)
       for (const [run, at] of nonZeroRuns(bytes, position))
         for (writtenUntil = at; writtenUntil < at + run.length;)
           writtenUntil += fs.writeSync(fd, run, writtenUntil - at, at + run.length - writtenUntil, writtenUntil)

@@ -1,3 +1,4 @@
+export { withRoomCheck } from './room.ts'
 export { upload, UPLOAD_CONCURRENCY, volumeCopier } from './copiers.ts'
 export { Download } from './download.ts'
 export { LocalTree } from './local-tree.ts'

@@ -3,8 +3,23 @@ import { posix } from 'node:path'
 import { asRoostError, Batches, RoostError } from '../../../overlay/index.ts'
 import { copiedMode, temporaryBeside, type Tree, type TreeEntry } from '../../copy/index.ts'
 import { volumeCipher } from '../../encryption/index.ts'
-import { below, isInSnapshot, OBJECT_BYTES_MAX, safeName, SMALL_OBJECT_BYTES_MAX, type SmallFile } from '../../protocol/index.ts'
-import type { FileChange, FileEntry, FileMetadata, Subtree, SubtreeEntry, VolumeReport, WrittenFiles } from '../../service/index.ts'
+import {
+  below,
+  isInSnapshot,
+  OBJECT_BYTES_MAX,
+  safeName,
+  SMALL_OBJECT_BYTES_MAX,
+  type SmallFile,
+} from '../../protocol/index.ts'
+import type {
+  FileChange,
+  FileEntry,
+  FileMetadata,
+  Subtree,
+  SubtreeEntry,
+  VolumeReport,
+  WrittenFiles,
+} from '../../service/index.ts'
 import { GridFiles, type FilesContext } from '../grid-files.ts'
 
 /** The errors with which an older daemon or catalog rejects a request that it does not know. */

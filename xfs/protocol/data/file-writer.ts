@@ -10,7 +10,7 @@ import { LinkedAbort } from './linked-abort.ts'
 import type { Objects, PutOptions } from './objects.ts'
 import { isFullError, putWhenFreed } from './reclaimer.ts'
 import { Resumption } from './resumption.ts'
-import { requireRoom, type MeasureStore } from './room-check.ts'
+import { requireRoom, requireRoomForUpload, type MeasureStore } from './room-check.ts'
 import type { Stores } from './stores.ts'
 import type { VolumeSession } from './volume-session.ts'
 
@@ -125,6 +125,12 @@ export class FileWriter {
   async check(volume: VolumeSession, file: PlannedWrite): Promise<void> {
     await volume.cipher()
     await requireWritable(volume, file)
+  }
+
+  /** Throws if an upload of any number of files cannot fit in the quota or on the stores. */
+  async checkRoom(volume: VolumeSession, growth: Parameters<typeof requireRoomForUpload>[2]): Promise<void> {
+    const { stores, measure } = this.#dependencies
+    if (measure) await requireRoomForUpload({ stores, measure }, volume, growth)
   }
 
   async write(

@@ -2,7 +2,14 @@ import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts
 import { isBundleSigned } from '../bundle.ts'
 import { isAcknowledged, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
-import { PERMIT_CONTEXT, type AskObjects, type Bundle, type Objects, type PutOptions, type TransferOptions } from './objects.ts'
+import {
+  PERMIT_CONTEXT,
+  type AskObjects,
+  type Bundle,
+  type Objects,
+  type PutOptions,
+  type TransferOptions,
+} from './objects.ts'
 import type { LocalObjects } from './local-objects.ts'
 
 export interface GridObjectsDependencies {

@@ -6,6 +6,7 @@ import type { DataHost } from './data-host.ts'
 import { findDrainingStores } from './draining.ts'
 import { LossReports } from './losses.ts'
 import { fetchFromAny, type Objects } from './objects.ts'
+import { RepairRates } from './repair-rates.ts'
 import type { Stores } from './stores.ts'
 import { Survey, type ObjectStatus } from './survey.ts'
 import type { Volume } from './volume-client.ts'
@@ -57,10 +58,12 @@ export class Repair {
   readonly #dependencies: RepairDependencies
   readonly #healths = new Map<VolumeId, Health>()
   readonly #reports = new Map<VolumeId, LossReports>()
+  readonly #rates: RepairRates
   readonly #sinceMs: number
 
   constructor(dependencies: RepairDependencies) {
     this.#dependencies = dependencies
+    this.#rates = new RepairRates(dependencies.host)
     this.#sinceMs = dependencies.host.runtime.nowMs
   }
 
@@ -219,7 +222,10 @@ export class Repair {
       const options = { capability: await volume.capability('write', host.self), timeoutMs: COPY_MS }
       let bytes: Uint8Array | undefined
       for (const target of (await this.#targetsFor(round, status)).slice(0, missingCount)) {
-        bytes ??= await fetchFromAny(objects, [...stores.sortHealthyFirst(sources), ...doubted], name, options)
+        const order = [...stores.sortHealthyFirst(this.#rates.sortUnlimitedFirst(sources)), ...doubted]
+        if (!bytes && order[0]) await this.#rates.wait(order[0], status.bytes)
+        bytes ??= await fetchFromAny(objects, order, name, options)
+        await this.#rates.wait(target, status.bytes)
         const fence = volume.fence !== undefined && { fence: volume.fence }
         const copy = await objects.put(target, name, bytes, options).catch((thrown: unknown) => {
           stores.failed(target)

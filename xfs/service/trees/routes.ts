@@ -4,9 +4,9 @@ import type { BundleWriter } from '../../protocol/index.ts'
 import type { Files } from '../files.ts'
 import type { Members } from '../members.ts'
 import { AS_MEMBER, AS_MEMBER_OR_JOB, json } from '../openapi.ts'
-import { listQuerySchema, lookQuerySchema, volumeParamsSchema } from '../schemas.ts'
+import { listQuerySchema, lookQuerySchema, volumeParamsSchema, writableSchema } from '../schemas.ts'
 import { readMetadata, writeMetadata } from './metadata.ts'
-import { metadataSchema, smallFilesSchema, subtreeSchema, writtenFilesSchema } from './schemas.ts'
+import { metadataSchema, roomQuerySchema, smallFilesSchema, subtreeSchema, writtenFilesSchema } from './schemas.ts'
 
 export const routes = {
   subtree: route('GET /volumes/{volume}/subtree', {
@@ -26,6 +26,12 @@ export const routes = {
     ...AS_MEMBER,
     request: { params: volumeParamsSchema, query: lookQuerySchema, body: jsonBody(metadataSchema) },
     responses: json(z.object({}), 'The metadata was set'),
+  }),
+  room: route('GET /volumes/{volume}/room', {
+    summary: 'Check whether an upload of any number of files can fit, before sending it',
+    ...AS_MEMBER_OR_JOB,
+    request: { params: volumeParamsSchema, query: roomQuerySchema },
+    responses: json(writableSchema, 'The reason, if it cannot'),
   }),
   writeFiles: route('POST /volumes/{volume}/files', {
     summary: 'Create or replace up to 256 files of at most 128 KiB, which is much faster than one at a time',
@@ -64,6 +70,10 @@ export function treeRoutes({ files, members, bundles }: Dependencies) {
       const session = files.session(volume, members.memberOf(volume, context))
       await writeMetadata(session, { path, isLink: isLink === 'true' }, context.req.valid('json'))
       return context.json({}, 200)
+    })
+    .openapi(routes.room, async (context) => {
+      const { volume } = context.req.valid('param')
+      return context.json(await files.room(volume, context.req.valid('query'), members.memberOf(volume, context)), 200)
     })
     .openapi(routes.writeFiles, async (context) => {
       const { volume } = context.req.valid('param')

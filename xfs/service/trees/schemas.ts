@@ -65,6 +65,12 @@ export const smallFilesSchema = z.object({
     .max(BUNDLED_COUNT_MAX),
 })
 
+const bytesCount = z.coerce.number().int().min(0)
+export const roomQuerySchema = z.object({
+  sizeBytes: bytesCount.openapi({ description: 'What the upload adds to the sizes of the files.' }),
+  dataBytes: bytesCount.openapi({ description: 'The same without holes.' }),
+})
+
 export const writtenFilesSchema = z.object({
   files: z.array(z.object({ mode: mode.optional(), hasAcl: z.boolean().optional() })),
 })

@@ -81,7 +81,8 @@ export function requireUndelegated(
     isBusy ||= others.some(([, { from, until }]) => from <= inode && inode < until)
   }
   const parts = request.type === 'batch' || request.type === 'merge' ? request.changes : [request]
-  const places = request.type === 'write-files' || request.type === 'open-files' ? request.files : parts.flatMap(placesOf)
+  const places =
+    request.type === 'write-files' || request.type === 'open-files' ? request.files : parts.flatMap(placesOf)
   for (const place of places)
     try {
       state.tree.find(place, state.requireVolume().owner, { visit })

@@ -1,0 +1,86 @@
+import { expect, test } from 'vitest'
+import { Abort } from '../../../../overlay/index.ts'
+import { VOLUME } from '../../../../sim/files/index.ts'
+import { packBundle, unpackBundle } from '../../../../xfs/protocol/bundle.ts'
+import { BundleWriter, type SmallFile } from '../../../../xfs/protocol/index.ts'
+import { VolumeFixture } from './volume-fixture.ts'
+
+const fileOf = (path: string, text = path): SmallFile => ({
+  path,
+  mode: 0o640,
+  modifiedMs: 5,
+  bytes: Buffer.from(text),
+})
+const many = (count: number, prefix = '/f'): SmallFile[] =>
+  Array.from({ length: count }, (_, at) => fileOf(`${prefix}${at}`))
+
+const write = (fixture: VolumeFixture, files: readonly SmallFile[]) =>
+  fixture.do(({ parts, writer, volume }) => new BundleWriter({ ...parts, writer }).write(volume, files, new Abort()))
+
+const read = (fixture: VolumeFixture, path: string): Promise<string> =>
+  fixture.do(async ({ reader, volume }) => {
+    const { entry, chunk } = await reader.open(volume, path)
+    return entry.sizeBytes === 0 ? '' : Buffer.from(await chunk(0, new Abort())).toString()
+  })
+
+test('many files cost a few messages, and each has all its copies', async () => {
+  const fixture = await VolumeFixture.begin()
+  const files = [...many(300), fileOf('/empty', ''), fileOf('/twin', '/f299')]
+  await fixture.write('/first')
+  const before = fixture.simulation.counts.sent
+  expect(await write(fixture, files)).toEqual(files.map(() => ({ mode: 0o640 })))
+  expect(fixture.simulation.counts.sent - before).toBeLessThan(files.length / 2)
+  for (const { path, bytes } of files.slice(-4)) expect(await read(fixture, path)).toBe(bytes.toString())
+  expect(fixture.grid.underReplicated).toBeUndefined()
+})
+
+test('files with long paths are split into commands that fit', async () => {
+  const files = many(256, `/${'é'.repeat(120)}`)
+  expect(await write(await VolumeFixture.begin(), files)).toEqual(files.map(() => ({ mode: 0o640 })))
+})
+
+test('a file that cannot be written is left to a single write, and does not stop the others', async () => {
+  const fixture = await VolumeFixture.begin()
+  await fixture.write('/old')
+  const outcomes = await write(fixture, [fileOf('/no/such'), fileOf('/old'), fileOf('/'), fileOf('/new')])
+  expect(outcomes).toEqual([{}, { mode: 0o644 }, {}, { mode: 0o640 }])
+  expect(await read(fixture, '/old')).toBe('/old')
+})
+
+test('a bundle stays within the quota', async () => {
+  const fixture = await VolumeFixture.begin({ quotaBytes: 7 })
+  expect(await write(fixture, many(3))).toEqual([{ mode: 0o640 }, { mode: 0o640 }, {}])
+})
+
+test('no file is committed with receipts from before a fence', async () => {
+  const fixture = await VolumeFixture.begin()
+  const { id } = await fixture.do(({ volume }) => volume.info())
+  const { self, volumes } = fixture.grid.daemons[1]!
+  await fixture.do(() => volumes.of(VOLUME).execute('fenced', { type: 'fence', id, by: self, atMs: 1 }))
+  expect(await write(fixture, many(2))).toEqual([{}, {}])
+})
+
+test('small files are read together, except those that have changed or are large', async () => {
+  const fixture = await VolumeFixture.begin()
+  await write(fixture, many(2))
+  await fixture.write('/large')
+  const texts = await fixture.do(async ({ reader, volume }) => {
+    const { entries } = await volume.query('entries', { type: 'list', place: { path: '/' }, after: '' })
+    const files = entries.map(({ name, entry }) => ({ path: `/${name}`, version: entry.version }))
+    const asked = [...files, { ...files[0]!, version: files[1]!.version }, { path: '/gone', version: 1 }]
+    return (await reader.readSmall(volume, asked, new Abort())).map((bytes) => bytes && Buffer.from(bytes).toString())
+  })
+  expect(texts).toEqual(['/f0', '/f1', undefined, undefined, undefined])
+})
+
+test('a bundle that is cut short, or has an empty object or too many, is malformed', () => {
+  const [one, whole] = [new Uint8Array([7]), packBundle([new Uint8Array([1, 2]), new Uint8Array([3])])]
+  expect(unpackBundle(whole)).toEqual([new Uint8Array([1, 2]), new Uint8Array([3])])
+  const bad = [
+    whole.subarray(0, 8),
+    whole.subarray(0, 10),
+    packBundle([new Uint8Array()]),
+    packBundle(Array(257).fill(one)),
+  ]
+  for (const bundle of bad) expect(() => unpackBundle(bundle)).toThrow('of a bundle is invalid')
+})
