@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { KeyedMutex, RoostError } from '../../overlay/index.ts'
+import { Batches, KeyedMutex, RoostError } from '../../overlay/index.ts'
 import {
   checkObjectName,
   STORED_BYTES_MAX,
@@ -14,8 +14,8 @@ import {
 import type { Disk } from './disk.ts'
 import type { Layout, PackId } from './layout.ts'
 import { CRC_BYTES_MIN, objectCrc, objectHash } from './object-hash.ts'
-import type { ObjectIndex } from './object-index.ts'
-import type { NewObject } from './pack.ts'
+import type { Change, ObjectIndex } from './object-index.ts'
+import { PACKED_COUNT_MAX, type NewObject } from './pack.ts'
 import { Packer } from './packer.ts'
 import type { Packs } from './packs.ts'
 import type { Space } from './space.ts'
@@ -48,6 +48,12 @@ export class FileStore implements ObjectStore {
   readonly #onDamaged: StoreOptions['onDamaged']
   readonly #packer: Packer
   readonly #mutex = new KeyedMutex()
+  /** Objects that are put again share a sync of the index, as new ones share a pack. */
+  readonly #repeatedPuts = new Batches<Change, void>({
+    run: (changes) => this.#dependencies.packs.change(changes, { sync: true }).then(() => []),
+    concurrency: 1,
+    countMax: PACKED_COUNT_MAX,
+  })
   #waitingBytes = 0
   #refreshedMs = -Infinity
   /**
@@ -250,7 +256,7 @@ export class FileStore implements ObjectStore {
     const entry = (await index.get(name))!
     const renewed = { ...entry, putMs: putMs ?? entry.putMs, verifiedMs: nowMs(), dueMs: dueMs() }
     try {
-      await packs.change([[name, renewed]], { sync: putMs !== undefined })
+      await (putMs === undefined ? packs.change([[name, renewed]]) : this.#repeatedPuts.add([name, renewed]))
     } catch (thrown) {
       if (storeError(thrown, 'cannot update the index').code !== 'DISK_FULL') throw thrown
       this.#unrecordedPutMs = putMs ?? this.#unrecordedPutMs
