@@ -2,7 +2,8 @@ import { existsSync, lstatSync, readFileSync } from 'node:fs'
 import type { Plugin } from '../overlay/contract/index.ts'
 import type { submitFromDirectory } from './commands/index.ts'
 
-const CACHES = /^(?:images|images-blobs|environments|caches|units\/spare|(?:units|batch)\/[^/]+\/(?:tmp|view)\/.*)$/s
+const CACHES =
+  /^(?:images|images-blobs|environments|caches|kerberos|units\/spare|(?:units|batch)\/[^/]+\/(?:tmp|view)\/.*)$/s
 const UNIT = /^(?:units|batch)\/\w+\.\d+\.\d+[^/]*$/
 
 /** The job plugin. Its service and its commands are loaded on demand. */
@@ -33,6 +34,7 @@ export const plugin: Plugin = {
     'images',
     'isolation',
     'keep',
+    'kerberos',
     'lease',
     'ledger',
     'mail',

@@ -38,6 +38,7 @@ export interface JobOptions {
   readonly container?: string
   readonly envFrom?: string
   readonly secret?: readonly string[]
+  readonly kerberos?: true
   readonly retry?: number
   readonly retryCodes?: string
   readonly retryNodeLoss?: number
@@ -183,6 +184,11 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       help: 'pass a variable from your environment without recording its value (repeatable)',
       parse: collect,
       field: 'secrets',
+    },
+    {
+      flags: '--kerberos',
+      help: 'give each unit a Kerberos ticket, on nodes that have a principal for you',
+      field: 'kerberos',
     },
     {
       flags: '--container <image>',

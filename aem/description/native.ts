@@ -13,7 +13,17 @@ const COUNTS = [
   ...['spread.min', 'pack.max', 'reserve.spread.min', 'reserve.pack.max', 'gpus', 'gpus.count'],
   ...['tasks', 'tasks.count', 'tasks.per-node', 'tasks.cores', 'tasks.gpus'],
 ]
-const BOOLEANS = ['hold', 'singleton', 'stage.here', 'isolate', 'isolate.network', 'exclusive', 'checkpoint', 'resume']
+const BOOLEANS = [
+  'hold',
+  'singleton',
+  'stage.here',
+  'isolate',
+  'isolate.network',
+  'exclusive',
+  'checkpoint',
+  'resume',
+  'kerberos',
+]
 const DURATIONS = [
   'grace',
   'signal.before',

@@ -32,6 +32,7 @@ export { ExecSession, onceIsolated, startSession, type RunningUnit, type ExecOut
 export { SharedFileSystems, type FolderAccess } from './folders/index.ts'
 export { LAUNCHER_OPTIONS, LocalLauncher, type LauncherDependencies, type LauncherOptions } from './local-launcher.ts'
 export { probeHost, type HostCapabilities, type OwnerRules } from './host-capabilities.ts'
+export { loadKerberos, type KerberosSettings, type KerberosTickets } from './kerberos/index.ts'
 export { JobTrials } from './trials/index.ts'
 export { readOutput } from './output-reader.ts'
 export { hostsIn, unitHostsOf } from './peers.ts'

@@ -31,6 +31,7 @@ import type { RunningUnit } from './exec/index.ts'
 import { checkCapabilities, capabilityAttributes } from './host-capabilities.ts'
 import { ownsPort, servePortRegistry } from './isolation/index.ts'
 import { GpuUse, UNUSED_GPU_MS, type GpuLoads } from './gpus/index.ts'
+import { ticketVariables } from './kerberos/index.ts'
 import { leftoversWarningIn } from './leftovers.ts'
 import { usedSince, type Reading } from './metering/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
@@ -275,6 +276,7 @@ export class LocalLauncher implements BackEnd {
     this.journals?.stop()
     this.#watcher.close()
     this.#setup.caches?.close()
+    this.#dependencies.kerberos?.close()
     for (const unit of this.#units.values()) unit.preparation.abort()
   }
 
@@ -362,14 +364,16 @@ export class LocalLauncher implements BackEnd {
   readonly capacity = { cores: availableParallelism(), memoryBytes: measureTotalMemory() }
 
   checks(): readonly PluginCheck[] {
-    const { capabilities = {}, environments } = this.#dependencies
-    return [...checkCapabilities(capabilities), ...this.#setup.mounts.checks(), ...(environments?.checks() ?? [])]
+    const { capabilities = {}, environments, kerberos } = this.#dependencies
+    const parts = [this.#setup.mounts, environments, kerberos]
+    return [...checkCapabilities(capabilities), ...parts.flatMap((part) => part?.checks() ?? [])]
   }
 
   attributes(): Attributes {
     return {
       ...this.#dependencies.environments?.attributes(),
       ...this.#dependencies.modules?.attributes(),
+      ...this.#dependencies.kerberos?.attributes(),
       ...this.#setup.mounts.attributes(),
       ...capabilityAttributes(this.#dependencies.capabilities ?? {}),
     }
@@ -441,10 +445,8 @@ export class LocalLauncher implements BackEnd {
 
   runningUnit(unitId: UnitId): RunningUnit {
     this.#takeOver(unitId)
-    const { order, directory, cgroup, confinement, socket, secrets, environment, cache } = requireRunning(
-      this.#units,
-      unitId,
-    )
+    const unit = requireRunning(this.#units, unitId)
+    const { order, directory, cgroup, confinement, socket, secrets, environment, cache } = unit
     if (this.isFrozen(unitId))
       throw new RoostError('CONFLICT', `unit ${unitId} is frozen because its lease has expired`, {
         hint: "it continues when its node reaches the job's controller again",
@@ -462,7 +464,8 @@ export class LocalLauncher implements BackEnd {
       hostOf: this.#dependencies.hostOf,
     }
     const priority = this.#dependencies.capabilities?.priority?.prefixFor(order)
-    return { order, directory: directory!, cgroup, confinement, priority, env: unitEnvironment(order, location) }
+    const env = { ...unitEnvironment(order, location), ...ticketVariables(unit) }
+    return { order, directory: directory!, cgroup, confinement, priority, env }
   }
 
   orderOf(unitId: UnitId): UnitOrder | undefined {

@@ -30,6 +30,7 @@ import {
   type FetchSaved,
   type SandboxSource,
 } from './staging/index.ts'
+import { destroyTicket, ticketVariables, type KerberosTickets } from './kerberos/index.ts'
 import { leavesHelpers, watchLeftoversPrefix } from './leftovers.ts'
 import {
   APPTAINER_STAND_IN_PATH,
@@ -70,6 +71,8 @@ export interface SetupDependencies {
   readonly cipher?: DiskCipher
   /** Required to run jobs with `env-from`. */
   readonly environments?: Environments | undefined
+  /** Required to run jobs with `kerberos`. */
+  readonly kerberos?: KerberosTickets | undefined
   /** Returns whether a member is the daemon's user. If absent, no process can be attached. */
   readonly isOwner?: (member: string) => boolean
   /** Required to run jobs that have a folder. */
@@ -140,7 +143,9 @@ export class UnitSetup {
     const { tool } = order.checkpoint ?? {}
     if (tool !== undefined && !this.#dependencies.capabilities?.checkpointers?.includes(tool))
       return `this node has no ${tool}`
+    if (order.kerberos && !this.#dependencies.kerberos) return 'this node gives jobs no Kerberos tickets'
     return (
+      this.#dependencies.kerberos?.refusalFor(order) ??
       this.#environmentRefusalFor(order) ??
       consoleRefusal(order) ??
       this.mounts.refusalFor(order) ??
@@ -190,6 +195,7 @@ export class UnitSetup {
     await this.#prepareResults(unit, directory)
     if (order.folder?.here && !order.array) warnOfMovedBuilds(unit, directory)
     await this.caches?.provide(unit)
+    if (order.kerberos) await this.#dependencies.kerberos!.provide(unit)
     if (!needsLeftoverWatch(unit)) directory.markQuiet()
     if (order.devices?.length || order.seesGpus) await directory.markSlept(readSleptS())
     if (order.console) await createConsole(directory)
@@ -307,6 +313,7 @@ export class UnitSetup {
       proxy: capabilities.rules?.proxyVariables?.(),
       hostOf: this.#dependencies.hostOf,
     })
+    Object.assign(env, ticketVariables(unit))
     if (cwd !== realCwd) env['PWD'] = cwd
     const apptainer = isolator && !confinement.image ? capabilities.apptainer : undefined
     if (apptainer?.kind === 'fails') env['PATH'] += `:${APPTAINER_STAND_IN_PATH}`
@@ -386,6 +393,8 @@ export class UnitSetup {
   /** Restores the socket and peer files of a unit that survived a daemon restart. */
   async rejoin(unit: Unit): Promise<void> {
     this.caches?.rejoin(unit)
+    if (this.#dependencies.kerberos) this.#dependencies.kerberos.rejoin(unit)
+    else destroyTicket(unit, this.#dependencies.log)
     rejoinFolderPath(unit, unit.directory!)
     await this.#openSocket(unit, unit.directory!.readSocketPath())
     this.writePeerFiles(unit)

@@ -5,6 +5,7 @@ import type { BuildError } from './environments/index.ts'
 import { releaseFolderPath } from './folder-path/index.ts'
 import { warnOfHomeFiles } from './home-files.ts'
 import { explainKernelKill } from './kernel-kills.ts'
+import { destroyTicket } from './kerberos/index.ts'
 import { blameSuspend } from './machine-sleep.ts'
 import { usedBy } from './metering/index.ts'
 import { endProcesses } from './suspension.ts'
@@ -80,6 +81,7 @@ export class UnitTeardown {
 
   #markEnded(unit: Unit): void {
     unit.state = 'ended'
+    destroyTicket(unit, this.#log)
     try {
       releaseFolderPath(unit)
     } catch (cause) {

@@ -3,9 +3,11 @@ import type { Host } from '../../overlay/contract/index.ts'
 import {
   probeHost,
   LAUNCHER_OPTIONS,
+  loadKerberos,
   LocalLauncher,
   Environments,
   type BackEnd,
+  type KerberosTickets,
   type LauncherDependencies,
 } from '../execution/index.ts'
 import { withoutSlurmCommands } from '../slurm/index.ts'
@@ -56,6 +58,7 @@ export async function prepareBackEnd(
     bytesMax === 0
       ? undefined
       : await Environments.open({ ...cache, isOwner, capabilities: held, log, env: process.env })
+  const kerberos = await openKerberos(host, isolation)
   return (dependencies) =>
     new LocalLauncher(
       {
@@ -65,6 +68,7 @@ export async function prepareBackEnd(
         root,
         capabilities: held,
         environments,
+        kerberos,
         caches: { root: join(dataDir, 'caches'), bytesMax: backEnd.cacheBytesMax ?? sandboxBytesMax },
         serveJob,
         allowsMounts: backEnd.allowsMounts,
@@ -72,4 +76,14 @@ export async function prepareBackEnd(
       },
       { ...LAUNCHER_OPTIONS, diskBytesMax: sandboxBytesMax, unusedGpuMs: backEnd.unusedGpuMs },
     )
+}
+
+async function openKerberos(host: Host, isolation: NodeIsolation): Promise<KerberosTickets | undefined> {
+  if (!isolation.kerberos) return undefined
+  return (await loadKerberos()).KerberosTickets.open({
+    host,
+    settings: isolation.kerberos,
+    scratch: join(host.dataDir, 'kerberos'),
+    keytabProblem: (member, keytab) => isolation.keytabProblem(member, keytab),
+  })
 }

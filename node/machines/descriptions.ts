@@ -40,6 +40,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   OwnerOnly: 'the only member whose jobs it runs',
   JobNetwork: "what other members' jobs can reach",
   NetworkOnlyFor: 'the only member whose jobs have a network',
+  KerberosFor: 'members whose jobs get Kerberos tickets',
   StarvedUnits: 'units that get almost no CPU',
   ModuleNames: 'environment modules',
   JobFormat: 'newest job format it reads',

@@ -60,6 +60,8 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'text', undefined, 'OwnerOnly', 'PausedForOthers'),
   // What other members' jobs can reach and, if that is nothing, the id of the member whose jobs do have a network.
   ...known(false, 'text', undefined, 'JobNetwork', 'NetworkOnlyFor'),
+  // The ends of the ids of the members whose jobs can get a Kerberos ticket.
+  ...known(false, 'set', undefined, 'KerberosFor'),
   // The units that get almost no CPU time, because the machine's owner uses it.
   ...known(false, 'set', undefined, 'StarvedUnits'),
   // The node's environment modules: their names or, if there are many, a Bloom filter of them.

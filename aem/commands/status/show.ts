@@ -242,6 +242,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['container', description?.container],
     ['env-from', description?.envFrom?.file],
     ['secrets', description?.secrets?.join(' ')],
+    ['kerberos', description?.kerberos ? 'each unit gets a ticket' : undefined],
     ['where', description?.where],
     ['owner', names.members.full(job.owner)],
     ['parent', job.parent],

@@ -24,7 +24,7 @@ export const ATTACHED_RETRIES: RetryCounts = { nodeLoss: 0, exit: 0 }
 /** The fields that say how and where to start a program. */
 const LAUNCH_FIELDS = [
   ...['run', 'reserve', 'where', 'rank', 'nodes', 'spread', 'pack', 'array', 'env', 'limits', 'isolate', 'container'],
-  ...['stage', 'workdir', 'retry', 'on-node-loss', 'checkpoint', 'reservation', 'gpus'],
+  ...['stage', 'workdir', 'retry', 'on-node-loss', 'checkpoint', 'reservation', 'gpus', 'kerberos'],
 ]
 
 /** Parses `attach`. Returns undefined if it is not set. */

@@ -427,6 +427,13 @@ export const JOB_FIELDS = {
     read: readSecretNames,
     parsed: frozenList(text),
   },
+  /** Each unit gets a ticket for the principal to which its machine's owner has mapped the job's owner. */
+  kerberos: {
+    format: 6,
+    file: { kerberos: doc(boolean, 'Give each unit a Kerberos ticket, on machines that have a principal for you.') },
+    read: (job) => job.flag('kerberos'),
+    parsed: literal(true),
+  },
   /** The queue priority, from `-PRIORITY_MAX` to `PRIORITY_MAX`. Higher goes first. Default: 0. */
   priority: {
     format: 1,

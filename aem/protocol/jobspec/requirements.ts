@@ -33,6 +33,7 @@ type RequirementFields = Supervision &
     | 'isolate'
     | 'container'
     | 'envFrom'
+    | 'kerberos'
     | 'stage'
     | 'mounts'
     | 'reserve'
@@ -72,6 +73,8 @@ export function needsOf(description: RequirementFields): Need[] {
     const expression = `identicalMember("${tool}", ${CHECKPOINTERS_ATTRIBUTE})`
     needs.push({ text: `checkpoint: { with: ${tool} }`, expression })
   }
+  // A description has no owner, so `JobPolicy` checks that the node has mapped this one.
+  if (description.kerberos) needs.push({ text: 'kerberos', expression: `${KERBEROS_ATTRIBUTE} =!= undefined` })
   if (stage.shared) needs.push(sharedNeed(stage.shared))
   needs.push(...supervisionNeeds(description))
   if (description.mounts)
@@ -108,3 +111,10 @@ export const OWNER_ONLY_ATTRIBUTE = 'OwnerOnly'
 export const JOB_NETWORK_ATTRIBUTE = 'JobNetwork'
 /** The attribute of a node on which other members' jobs can connect to nothing: its owner's id, or `nobody`. */
 export const NETWORK_ONLY_FOR_ATTRIBUTE = 'NetworkOnlyFor'
+/** The node attribute that lists the members whose jobs can get a Kerberos ticket, by `kerberosTagOf`. */
+export const KERBEROS_ATTRIBUTE = 'KerberosFor'
+
+/** Shortens a member's id to keep descriptors small. It only guides placement: the worker compares whole ids. */
+export function kerberosTagOf(member: string): string {
+  return member.slice(-8)
+}

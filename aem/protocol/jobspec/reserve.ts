@@ -15,7 +15,7 @@ export const RESERVE_TRY_MS = 15_000
 /** The fields that do not apply to a reservation. */
 const PROGRAM_FIELDS = [
   ...['run', 'array', 'after', 'env', 'limits', 'isolate', 'stage', 'workdir', 'retry', 'on-node-loss'],
-  ...['begin', 'deadline', 'hold', 'singleton', 'after-mode'],
+  ...['begin', 'deadline', 'hold', 'singleton', 'after-mode', 'kerberos'],
   ...['priority', 'queue', 'queue-timeout', 'reservation', 'spread', 'pack'],
 ]
 

@@ -216,6 +216,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...itemsOrderOf(description, inputs),
     ...(description.envFrom && { envFrom: description.envFrom }),
     ...(secrets && { secrets }),
+    ...(description.kerberos && { kerberos: true }),
     ...(description.volumes && { volumes: description.volumes }),
     ...(folder && { folder }),
     ...(description.mounts && { mounts: description.mounts }),

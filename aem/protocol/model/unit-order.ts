@@ -125,6 +125,8 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly inputs: readonly InputFile[]
   /** The input that holds the job's secrets. It never enters the sandbox. */
   readonly secrets?: InputFile
+  /** Format 6: whether the unit gets a Kerberos ticket. */
+  readonly kerberos?: boolean
   /** The volumes among `loans` that the unit may use through its socket. */
   readonly volumes?: readonly string[]
   /** The folder that the sandbox starts with, or in which the unit runs. */
@@ -296,6 +298,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   envFrom: shape.optional(envFromShape),
   inputs: inputFiles,
   secrets: shape.optional(inputFile),
+  kerberos: shape.optional(shape.boolean),
   volumes: shape.optional(shape.list(shape.text(64), VOLUMES_COUNT_MAX)),
   folder: shape.optional(folderOrder),
   mounts: shape.optional(mountsShape),

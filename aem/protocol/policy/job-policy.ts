@@ -5,7 +5,7 @@ import {
   type PolicyDecision,
   type PolicyNode,
 } from '../../../overlay/index.ts'
-import { NETWORK_ONLY_FOR_ATTRIBUTE } from '../jobspec/index.ts'
+import { KERBEROS_ATTRIBUTE, kerberosTagOf, NETWORK_ONLY_FOR_ATTRIBUTE } from '../jobspec/index.ts'
 import type { UnitOrder } from '../model/index.ts'
 import type { CommonPorts } from '../ports/index.ts'
 import { requestOf, subjectOfOrder, type PolicySubject } from './subject.ts'
@@ -29,6 +29,7 @@ export class JobPolicy {
   get classKey(): string {
     const { job, seesGpus } = this.#subject
     const key = this.#ports.policy?.classOf(requestOf(this.#subject))
+    if (job.kerberos) return `${key ?? ''} ${this.#subject.owner} kerberos ${job.isolate?.network}`
     if (job.isolate?.network) return `${key ?? ''} ${this.#subject.owner} network`
     if (this.#hasQuota) return `${key ?? ''} ${this.#subject.owner}`
     return key !== undefined && (job.exclusive || seesGpus) ? `${key} ${this.#subject.owner}` : (key ?? '')
@@ -44,6 +45,9 @@ export class JobPolicy {
     const { job, owner } = this.#subject
     if (job.isolate?.network && (known?.[NETWORK_ONLY_FOR_ATTRIBUTE] ?? owner) !== owner)
       return "the job asks for a network, and the node gives other members' jobs none"
+    const mapped = job.kerberos && known?.[KERBEROS_ATTRIBUTE]
+    if (Array.isArray(mapped) && !mapped.includes(kerberosTagOf(owner)))
+      return "the node has no Kerberos principal for the job's owner"
     // In a large grid, a node may be unknown here. It decides for itself when it is asked to confirm.
     return known ? policy.denialOn(requestOf(this.#subject, known), { id, attributes: known }) : this.denial
   }

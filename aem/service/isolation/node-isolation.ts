@@ -12,6 +12,7 @@ import { Mutex, RoostError, type Attributes } from '../../../overlay/index.ts'
 import {
   guardProblem,
   type HostCapabilities,
+  type KerberosSettings,
   type OwnerRules,
   type Relay,
   type SharedMount,
@@ -28,6 +29,7 @@ import {
 } from '../../protocol/index.ts'
 import { lookUpAccount } from './accounts.ts'
 import { JobProxy } from './job-proxy.ts'
+import { keytabDirectoriesOf, keytabProblem, readKerberosSettings } from './keytabs.ts'
 import { ACCOUNTS_COUNT_MAX, SHARES_COUNT_MAX } from './schemas.ts'
 import {
   configuredSettings,
@@ -63,6 +65,9 @@ const GROUP_PREFIX = 'group:'
  * applies to the units that start afterwards.
  */
 export class NodeIsolation implements OwnerRules {
+  readonly kerberos: KerberosSettings | undefined
+  /** The directories that isolated units never see. */
+  readonly privatePaths: readonly string[]
   readonly #host: IsolationHost
   readonly #options: Required<Options>
   readonly #file: StateFile<IsolationSettings>
@@ -83,7 +88,10 @@ export class NodeIsolation implements OwnerRules {
     this.#file = settingsFile(join(host.dataDir, 'isolation.json'))
     this.#configured = configuredSettings(host.config)
     this.#pool = userPoolOf(host.config)
-    this.#private = findPrivatePaths(host.privateDirs ?? [host.dataDir])
+    this.kerberos = readKerberosSettings(host.config)
+    const keytabs = [...(this.kerberos?.members.values() ?? [])].map(({ keytab }) => keytab)
+    this.#private = { ...findPrivatePaths(host.privateDirs ?? [host.dataDir]), keytabs }
+    this.privatePaths = [...this.#private.keys, ...this.#private.homes, ...keytabDirectoriesOf(keytabs)]
   }
 
   static async open(host: IsolationHost, options: Options): Promise<NodeIsolation> {
@@ -93,8 +101,11 @@ export class NodeIsolation implements OwnerRules {
     return isolation
   }
 
-  get privatePaths(): readonly string[] {
-    return [...this.#private.keys, ...this.#private.homes]
+  /** Returns why a member's jobs must not get tickets from a keytab, if that is so. */
+  keytabProblem(member: string, keytab: string): string | undefined {
+    if (member !== this.#host.trust.user && (!this.confinesOthers || this.#problem))
+      return "it does not isolate other members' jobs, which could then read the keytab"
+    return keytabProblem(keytab, this.privatePaths)
   }
 
   /** Whether other members' units are kept from the files of the daemon's user. */

@@ -1,6 +1,6 @@
 import { realpathSync } from 'node:fs'
 import { tmpdir, userInfo } from 'node:os'
-import { resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { isBelow, SYSTEM_PATHS, type SharedMount } from '../../execution/index.ts'
 import { leadsIntoVolume } from '../../data/disk/index.ts'
 
@@ -8,6 +8,8 @@ import { leadsIntoVolume } from '../../data/disk/index.ts'
 export interface PrivatePaths {
   readonly keys: readonly string[]
   readonly homes: readonly string[]
+  /** The keytabs, as configured. They can be replaced, so they are resolved at each use. */
+  readonly keytabs?: readonly string[]
 }
 
 /** A shared path with its current target, or the reason why jobs do not get it. */
@@ -32,13 +34,15 @@ export function resolveShares(
   entries: readonly (readonly [string, 'read' | 'write'])[],
   hidden: PrivatePaths,
 ): SharedPath[] {
+  if (entries.length === 0) return []
+  const keytabs = (hidden.keytabs ?? []).map(realLocationOf)
   const shares = entries.map(([path, access]) => ({
     path,
     source: realPathOf(path) ?? '',
     isWritable: access === 'write',
   }))
   return shares.map((share) => {
-    const problem = problemOf(share, hidden) ?? nestingProblem(share, shares)
+    const problem = problemOf(share, { ...hidden, keytabs }) ?? nestingProblem(share, shares)
     return { ...share, ...(problem !== undefined && { problem }) }
   })
 }
@@ -53,7 +57,10 @@ export function mountsOf(shares: readonly SharedPath[]): SharedMount[] {
   ].toSorted((one, other) => one.path.length - other.path.length)
 }
 
-function problemOf({ source, path: written }: SharedMount, { keys, homes }: PrivatePaths): string | undefined {
+function problemOf(
+  { source, path: written }: SharedMount,
+  { keys, homes, keytabs }: Required<PrivatePaths>,
+): string | undefined {
   if (source === '' && leadsIntoVolume(written)) return 'it is in a mounted volume; jobs get volumes with --mount'
   if (source === '') return "it does not exist, or the daemon's user cannot reach it"
   const contains = (path: string): boolean => source === '/' || isBelow(path, source)
@@ -62,6 +69,8 @@ function problemOf({ source, path: written }: SharedMount, { keys, homes }: Priv
   if (keyDir !== undefined) return `it would expose roost's keys and data in ${keyDir}`
   const home = homes.find(contains)
   if (home !== undefined) return `it would expose the whole home directory ${home}`
+  const keytab = keytabs.find(contains)
+  if (keytab !== undefined) return `it would expose the keytab ${keytab}`
   const reserved = RESERVED_TREES.find(overlaps) ?? ['/tmp', realPathOf(tmpdir()) ?? '/tmp'].find(contains)
   return reserved && `jobs cannot use this machine's ${reserved}`
 }
@@ -78,6 +87,11 @@ function nestingProblem(share: SharedMount, all: readonly SharedMount[]): string
       [share.source, ...parents].some((path) => isBelow(path, other.source)),
   )
   return outer && `${share.path} is inside ${outer.path}, which jobs can change`
+}
+
+/** Resolves the links in an absolute path, as far as it exists. */
+export function realLocationOf(path: string): string {
+  return realPathOf(path) ?? (path === '/' ? path : join(realLocationOf(dirname(path)), basename(path)))
 }
 
 function realPathOf(path: string): string | undefined {

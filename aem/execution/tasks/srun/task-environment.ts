@@ -20,7 +20,7 @@ const NAME = /^[A-Za-z_]\w*$/
 const SHELL_OWNED = /^(_|PWD|OLDPWD|SHLVL|SHELLOPTS|BASHOPTS|BASH_VERSINFO|E?UID|PPID)$/
 /** Variables that tasks get whatever `--export` says. */
 const ALWAYS_EXPORTED =
-  /^(SLURM|ROOST_|OMPI_|PRTE_|((GLOO|NCCL)_SOCKET_IFNAME|FI_TCP_IFACE|PET_LOCAL_ADDR|PATH|HOME|TMPDIR|BASH_ENV|(CUDA|ROCR|HIP)_VISIBLE_DEVICES)$)/
+  /^(SLURM|ROOST_|OMPI_|PRTE_|((GLOO|NCCL)_SOCKET_IFNAME|FI_TCP_IFACE|PET_LOCAL_ADDR|PATH|HOME|TMPDIR|BASH_ENV|KRB5CCNAME|KRB5_CONFIG|(CUDA|ROCR|HIP)_VISIBLE_DEVICES)$)/
 
 /** Returns what the script has changed in its environment. Other nodes keep their own values for the rest. */
 export function changedVariables(initial: Environment, env: Environment): Variables {

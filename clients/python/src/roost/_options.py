@@ -39,6 +39,7 @@ class JobOptions(TypedDict, total=False):
     after: Job | str | Sequence[Job | str | Mapping[str, Any]]
     hold: bool
     isolate: bool | Mapping[str, Any]
+    kerberos: bool
     container: str
     mounts: Sequence[str | Mapping[str, Any]]
     modules: Sequence[str]
