@@ -1,3 +1,4 @@
+import { Writable } from 'node:stream'
 import { RoostError } from '../../overlay/index.ts'
 import { printable } from './printable.ts'
 
@@ -23,5 +24,19 @@ export async function ask(question: string, signal: AbortSignal): Promise<string
     return (await terminal.question(printable(question), { signal })).trim()
   } finally {
     terminal.close()
+  }
+}
+
+/** Asks for a password on the terminal, without showing it. Rejects on Ctrl-C and Ctrl-D. */
+export async function askPassword(question: string, signal: AbortSignal): Promise<string> {
+  const { createInterface } = await import('node:readline/promises')
+  const output = new Writable({ write: (_chunk, _encoding, done) => done() })
+  const terminal = createInterface({ input: process.stdin, output, terminal: true })
+  process.stderr.write(printable(question))
+  try {
+    return await terminal.question('', { signal })
+  } finally {
+    terminal.close()
+    process.stderr.write('\n')
   }
 }

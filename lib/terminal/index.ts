@@ -16,7 +16,7 @@ export {
   unitDurationFlagMs,
 } from './parse.ts'
 export { barText, ProgressLine } from './progress-line.ts'
-export { ask, confirmCommand, oneLine } from './confirm.ts'
+export { ask, askPassword, confirmCommand, oneLine } from './confirm.ts'
 export { linesOf } from './lines.ts'
 export { printable, printableJson, printableLine, writeExport } from './printable.ts'
 export { readTextFile } from './text-file.ts'

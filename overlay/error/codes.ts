@@ -608,6 +608,11 @@ export const ERROR_CODES = {
     meaning: 'some files could not be copied, or an external server refused an upload or download',
     hint: 'check the remote path and your permissions on the server',
   },
+  LDAP_FAILED: {
+    exit: EXIT.failed,
+    meaning: 'an LDAP search failed, or its reply was empty or incomplete',
+    hint: 'check the server and the file; see docs/operations/members.md#groups-from-ldap',
+  },
   ROLLOUT_INCOMPLETE: {
     exit: EXIT.failed,
     meaning: 'a rollout failed, was stopped, or did not change every selected machine',

@@ -21,6 +21,7 @@ export const actions = {
   deploy: async () => (await import('./deploy/index.ts')).deploy,
   invite: async () => (await import('./invite.ts')).invite,
   handover: async () => (await import('./handover.ts')).handover,
+  syncGroups: async () => (await import('./ldap/index.ts')).syncGroups,
   leave: async () => (await import('./leave.ts')).leave,
   uninstall: async () => (await import('./uninstall/index.ts')).uninstall,
   nodes: async () => (await import('./nodes.ts')).nodes,

@@ -68,6 +68,13 @@ export function addMembershipCommands(
     .argument('<group>')
     .argument('<members...>')
     .action(run('removeFromGroup'))
+  group
+    .command('sync')
+    .description('make the groups that a file lists match their LDAP groups')
+    .addHelpText('after', examples('vo group sync ldap.yaml --dry-run', 'vo group sync ldap.yaml'))
+    .argument('<file>', 'a YAML file with the server, the groups, and the member id of each LDAP user')
+    .option('--dry-run', 'print the changes without making them')
+    .action(lazily(actions.syncGroups))
   addQuotaCommands(vo, lazily, examples)
   addQueueCommands(vo, lazily, examples)
   withListing(vo.command('tickets'), run('tickets'), examples)

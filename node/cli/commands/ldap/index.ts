@@ -1,0 +1,1 @@
+export { syncGroups } from './sync.ts'
