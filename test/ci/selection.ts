@@ -27,6 +27,7 @@ export const ALSO_COVERED: Readonly<Record<string, string>> = {
   'test/aem/service/*': 'aem/protocol/**',
   'test/{client.*,clients/**}': '{client.ts,clients/**,node/api/**,aem/{client,commands/v1}/**}',
   'test/node/daemon/*': '{overlay,node/net,aem/protocol}/**',
+  'test/node/vo/ldap.*': 'node/cli/commands/ldap/**',
   'test/xfs/{mount,s3,service}/*': 'xfs/protocol/**',
 }
 

@@ -82,7 +82,7 @@ function excessOf(child: JobDescription, grant: Grant): string | undefined {
   if (child.stage.shared && !parent?.trusted) return 'run on a shared file system while it is isolated'
   // Otherwise the owner of its parent's machine could write jobs that get the member's tickets elsewhere.
   if (child.kerberos && !parent?.trusted)
-    return "get a Kerberos ticket, unless its parent runs without isolation on its owner's machine"
+    return "get a Kerberos ticket, because its parent is isolated, or is run or controlled by another member's machine"
   if (grant.cores === undefined) return undefined
   if (child.exclusive) return "take whole nodes, because its parent limits its children's cores"
   if (child.nodes * child.cores > grant.cores)

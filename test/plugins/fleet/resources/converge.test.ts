@@ -26,6 +26,7 @@ test.each([
   [{ services: { web: SERVICE } }, '`watch` names ~/conf'],
   [{ labels: { enrolled: true } }, 'labels.enrolled'],
   [{ settings: { plugins: { aem: { isolation: false } } } }, 'isolation'],
+  [{ settings: { plugins: { aem: { kerberos: { members: {} } } } } }, 'kerberos'],
 ])('rejects %j', async (profile, message) => {
   const home = new Home()
   await expect(home.apply(profile)).rejects.toThrow(message)
