@@ -28,5 +28,5 @@ export function jobExamples(): string[] {
   return globSync('**/*.md', { cwd: pagePath('.') })
     .toSorted()
     .flatMap((name) => readPage(name).match(/(?<=^```yaml\n)[^]*?(?=^```$)/gm) ?? [])
-    .filter((block) => !/^(plugins|ui|packages|files|services|settings|sensors|actions|rules|values):/m.test(block))
+    .filter((block) => !/^(plugins|ui|packages|files|services|settings|sensors|actions|rules|values|url):/m.test(block))
 }

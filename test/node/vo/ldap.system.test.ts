@@ -164,6 +164,7 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
     ['an empty password', { 'password-file': 'empty' }, 'is empty'],
     ['an untrusted certificate', { 'ca-file': 'other.pem' }, 'ldap_start_tls'],
     ['a name in place of an id', { users: { bjones: 'bob' } }, 'users.bjones: members choose their own names'],
+    ['a misspelt key', { 'ignore-mising': true }, 'ignore-mising'],
     ['a mistyped id', { users: { bjones: `12D3KooW${'a'.repeat(44)}` } }, 'no member has the id'],
   ])('removes nobody after %s', async (_, settings, message) => {
     const { status, stderr } = await sync({ groups: { kept: group('posix') }, ...settings })

@@ -1,5 +1,5 @@
 import { dirname, resolve } from 'node:path'
-import { parseDocument } from 'yaml'
+import { parse } from 'yaml'
 import { z } from 'zod'
 import { readTextFile } from '../../../../lib/terminal/index.ts'
 import { isVoName, RoostError } from '../../../../overlay/index.ts'
@@ -45,10 +45,15 @@ export async function readSyncFile(file: string): Promise<SyncFile> {
     new RoostError('CONFIG_MALFORMED', `${file}: ${message}`, {
       hint: 'see docs/operations/members.md#groups-from-ldap',
     })
-  // Every value is read as text, so that a login such as 007 stays as it is.
-  const document = parseDocument(await readTextFile(file, FILE_BYTES_MAX), { schema: 'failsafe' })
-  if (document.errors[0]) throw malformed(document.errors[0].message.split('\n')[0]!.replace(/:$/, ''))
-  const { data, error } = schema.safeParse(document.toJS())
+  const source = await readTextFile(file, FILE_BYTES_MAX)
+  let value: unknown
+  try {
+    // Every value is read as text, so that a login such as 007 stays as it is.
+    value = parse(source, { schema: 'failsafe' })
+  } catch (thrown) {
+    throw malformed((thrown as Error).message.split('\n')[0]!.replace(/:$/, ''))
+  }
+  const { data, error } = schema.safeParse(value)
   if (error)
     throw malformed(
       error.issues.map(({ path, message }) => (path.length > 0 ? `${path.join('.')}: ` : '') + message).join('; '),
