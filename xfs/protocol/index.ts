@@ -1,4 +1,4 @@
-export { BUNDLED_BYTES_MAX, BUNDLED_COUNT_MAX } from './bundle.ts'
+export { PARCELLED_BYTES_MAX, PARCELLED_COUNT_MAX } from './parcel.ts'
 export {
   CAPABILITY_MS,
   capabilityShape,

@@ -5,7 +5,7 @@ import type { Host, PluginCheck, RunningPlugin, VolumeOwners, VolumeStatus } fro
 import { LEARNERS_MAX, replicasOf, RoostError, shape, VOTERS_MAX, type Attributes } from '../../overlay/index.ts'
 import {
   advertiseLeaderless,
-  BundleWriter,
+  ParcelWriter,
   Capabilities,
   CATALOG_FORMAT,
   CatalogInspector,
@@ -204,7 +204,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         mergeRoutes({ merges, offline, members }),
         spaceRoutes(spaces),
         transferRoutes({ transfers, members, files }),
-        treeRoutes({ files, members, bundles: new BundleWriter({ ...fileAccess, stores }) }),
+        treeRoutes({ files, members, parcels: new ParcelWriter({ ...fileAccess, stores }) }),
         nameRoutes({ files, temporaryUrls, members }),
         s3Routes(s3),
         mounts.app,

@@ -25,9 +25,9 @@ export function asBatch(requests: readonly Frame[]): Frame[] {
  * Reports whether a request may be batched. An append or a put without a body may not, since it makes the store read
  * an object of any size.
  */
-export function isSmallPut({ method, base, via, isBundle }: ObjectRequest, bodyBytes: number): boolean {
+export function isSmallPut({ method, base, via, isParcel }: ObjectRequest, bodyBytes: number): boolean {
   return (
-    method === 'put' && !isBundle && (base ?? via) === undefined && bodyBytes > 0 && bodyBytes <= SMALL_OBJECT_BYTES_MAX
+    method === 'put' && !isParcel && (base ?? via) === undefined && bodyBytes > 0 && bodyBytes <= SMALL_OBJECT_BYTES_MAX
   )
 }
 

@@ -11,7 +11,7 @@ const requestShape = shape.record({
   /** The capability, as CBOR in unpadded base64url. */
   capability: shape.text(Math.ceil((CAPABILITY_BYTES_MAX * 4) / 3)),
   isUnchecked: shape.optional(shape.boolean),
-  isBundle: shape.optional(shape.boolean),
+  isParcel: shape.optional(shape.boolean),
   base: shape.optional(shape.text(64)),
   via: shape.optional(shape.peerId),
   /** In unpadded base64url. */

@@ -18,11 +18,11 @@ export class PeerRoutes {
   }
 
   async ask(peer: PeerId, request: ObjectRequest, given: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    const { method, volume, hash, capability, base, via, isBundle, permit = '' } = writeRequest(request)
+    const { method, volume, hash, capability, base, via, isParcel, permit = '' } = writeRequest(request)
     const query = new URLSearchParams({
       ...(base && { base }),
       ...(via && { via, permit }),
-      ...(isBundle && { bundle: 'true' }),
+      ...(isParcel && { parcel: 'true' }),
     })
     const response = await this.#fetch(peer, `/objects/${volume}/${hash}${query.size > 0 ? `?${query}` : ''}`, {
       method: method.toUpperCase(),

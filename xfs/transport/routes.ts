@@ -32,13 +32,13 @@ export function objectRoutes({ self, own, listener }: RoutesDependencies): Hono<
   app.on(['GET', 'PUT'], '/objects/:volume/:hash', async (context) => {
     const { method, raw } = context.req
     const capability = raw.headers.get(CAPABILITY_HEADER) ?? ''
-    const { base, via, permit, bundle } = context.req.query()
+    const { base, via, permit, parcel } = context.req.query()
     const asked = parseRequest({
       ...context.req.param(),
       method: method.toLowerCase(),
       capability,
       ...(base && { base }),
-      ...(bundle && { isBundle: true }),
+      ...(parcel && { isParcel: true }),
       ...(via && { via, permit }),
     })
     const bytes = await own.answer(context.env.caller.peer ?? self, asked, { body: await readBody(raw.body) })

@@ -5,7 +5,7 @@ import type { FileCopier, TreeEntry } from '../../copy/index.ts'
 import { openLocalFile, READ_BYTES, readLocal } from '../local-file.ts'
 import { RequestSlots } from '../request-slots.ts'
 import type { Tally } from '../tally.ts'
-import { BUNDLED_UPLOADS_COUNT, BundledUploads } from './bundled-uploads.ts'
+import { PARCELLED_UPLOADS_COUNT, ParcelledUploads } from './parcelled-uploads.ts'
 import { matchingLocalBytes } from './download.ts'
 import type { LocalTree } from './local-tree.ts'
 import type { VolumeTree } from './volume-tree.ts'
@@ -18,7 +18,7 @@ const LIMITED_CONCURRENCY = 4
 
 /** Copies local files to a volume. With `readsBack`, a file counts as unchanged only if it can still be read. */
 export function upload(from: LocalTree, to: VolumeTree, tally: Tally, { readsBack = false } = {}): FileCopier {
-  const bundles = new BundledUploads(to, tally)
+  const parcels = new ParcelledUploads(to, tally)
   const slots = new RequestSlots(tally.limit ? LIMITED_CONCURRENCY : UPLOAD_CONCURRENCY)
   const copyAlone = async (source: TreeEntry, path: string, mode: number): Promise<TreeEntry> => {
     if (source.sizeBytes <= READ_BYTES) {
@@ -37,9 +37,9 @@ export function upload(from: LocalTree, to: VolumeTree, tally: Tally, { readsBac
   return {
     from,
     to,
-    concurrency: BUNDLED_UPLOADS_COUNT,
+    concurrency: PARCELLED_UPLOADS_COUNT,
     copy: async (source, path, mode) =>
-      (await bundles.copy(source, path, mode)) ?? slots.run(() => copyAlone(source, path, mode)),
+      (await parcels.copy(source, path, mode)) ?? slots.run(() => copyAlone(source, path, mode)),
     hasSameContents: (source, existing) =>
       slots.run(async () => {
         if ((await matchingLocalBytes(to, existing, source.path)) !== source.sizeBytes) return false

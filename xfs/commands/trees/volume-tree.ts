@@ -36,7 +36,7 @@ export class VolumeTree implements Tree {
   #key: Promise<Uint8Array | undefined> | undefined
   #hasSubtrees = true
   #hasBatchedReads = true
-  #hasBundles = true
+  #hasParcels = true
   /** With two batches under way, the daemon reads one while this process writes the other. */
   readonly #smallReads = new Batches({
     run: (files: readonly object[]) => this.#readBatch(files),
@@ -105,16 +105,16 @@ export class VolumeTree implements Tree {
   }
 
   /** Writes small files together. A file without a `mode` in the result must be written by itself. */
-  async writeBundle(files: readonly SmallFile[]): Promise<WrittenFiles['files']> {
+  async writeParcel(files: readonly SmallFile[]): Promise<WrittenFiles['files']> {
     const encoded = files.map(({ bytes, mode, ...file }) => ({
       ...file,
       mode: mode & 0o777,
       contents: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64'),
     }))
     const reply =
-      this.#hasBundles && (await this.#send<WrittenFiles>('POST', 'files', {}, { files: encoded }).catch(ifUnsupported))
+      this.#hasParcels && (await this.#send<WrittenFiles>('POST', 'files', {}, { files: encoded }).catch(ifUnsupported))
     if (reply) return reply.files
-    this.#hasBundles = false
+    this.#hasParcels = false
     return files.map(() => ({}))
   }
 

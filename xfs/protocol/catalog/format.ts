@@ -19,8 +19,8 @@ export const DISSOLVE_FORMAT = 4
 export const LINEAGE_FORMAT = 6
 /** The format that merges need, and whose replicas obey a rebuild that the volume's owner orders. */
 export const MERGE_FORMAT = 6
-/** The format in which small files are committed in bundles, and whose stores accept them. */
-export const BUNDLE_FORMAT = 6
+/** The format in which small files are committed in parcels, and whose stores accept them. */
+export const PARCEL_FORMAT = 6
 /** The format in which a volume can allow offline work. */
 const OFFLINE_FORMAT = 6
 
@@ -51,7 +51,7 @@ export function formatOf(command: CatalogCommand): number {
     return HISTORY_FORMAT
   if (command.type === 'purge-trash' || command.type === 'release-trash') return LINEAGE_FORMAT
   if (command.type === 'merge' || command.type === 'begin-merge' || command.type === 'end-merge') return MERGE_FORMAT
-  if (command.type === 'write-files') return BUNDLE_FORMAT
+  if (command.type === 'write-files') return PARCEL_FORMAT
   if (command.type === 'dissolve') return DISSOLVE_FORMAT
   if (command.type === 'borrow' && command.renewal) return 5
   if ('isQuorumAuto' in command) return 4

@@ -3,7 +3,7 @@ import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
 import { bucketCommands, bucketName, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
-import { bundleCommands, bundleQueries, bundleReplies } from './bundle-messages.ts'
+import { parcelCommands, parcelQueries, parcelReplies } from './parcel-messages.ts'
 import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { historyCommands, historyQueries, historyReplies } from './history-messages.ts'
@@ -224,7 +224,7 @@ export const catalogCommand = shape.union({
     ifVersion: shape.optional(number),
     modifiedMs: shape.optional(number),
   }),
-  ...bundleCommands,
+  ...parcelCommands,
   /** Adds chunks to a draft for a later `amend`. Without `map`, starts a new draft. */
   draft: shape.record({ ...by, map: shape.optional(number), ...placed }),
   /**
@@ -330,7 +330,7 @@ export const catalogQuery = shape.union({
   writable: shape.record({ by: shape.peerId, place, sizeBytes: number, ifVersion: shape.optional(number) }),
   /** Opens a file for reading and returns the first block of its map. */
   open: shape.record({ by: shape.peerId, place }),
-  ...bundleQueries,
+  ...parcelQueries,
   /** Returns another block, using the key from `open`. Works even if the file has since been deleted or overwritten. */
   block: shape.record({ map: number, key, block: number }),
   /** Lists the locks on a file. */
@@ -450,7 +450,7 @@ export const catalogReply = shape.union({
     evictedBytes: shape.optional(number),
   }),
   staged: shape.record({ map: number }),
-  ...bundleReplies,
+  ...parcelReplies,
   file: shape.record({
     entry,
     note: shape.optional(noteShape),

@@ -1,5 +1,5 @@
 import { asRoostError, RoostError, Semaphore, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
-import type { BundledObject } from '../bundle.ts'
+import type { ParcelledObject } from '../parcel.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, ORPHAN_MS, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
 import { preferHolders, rankStores, rankStripedStores, type StoreOffer } from '../placement.ts'
@@ -63,8 +63,8 @@ export interface UploadOptions {
   readonly path: string
   readonly offers: readonly StoreOffer[]
   readonly resumption?: Resumption | undefined
-  /** Says that the bytes are a bundle of these objects, which are encrypted already. */
-  readonly bundle?: readonly BundledObject[]
+  /** Says that the bytes are a parcel of these objects, which are encrypted already. */
+  readonly parcel?: readonly ParcelledObject[]
   /** Called before waiting for full stores. It throws if that is pointless. */
   readonly checkRoom?: () => Promise<void> | undefined
   readonly signal: AbortSignalLike
@@ -254,7 +254,7 @@ export class FileWriter {
   async #send(
     volume: VolumeSession,
     bytes: Uint8Array,
-    { path, offers: cached, resumption, bundle, checkRoom, signal }: UploadOptions,
+    { path, offers: cached, resumption, parcel, checkRoom, signal }: UploadOptions,
   ): Promise<ObjectUpload> {
     const { objects, host } = this.#dependencies
     const sinceMs = host.runtime.nowMs
@@ -265,7 +265,7 @@ export class FileWriter {
       const done = Promise.resolve()
       return { hash: '', bytes: bytes.length, sinceMs, stores: new Map(), enough: done, all: done }
     }
-    if (isOffline && !bundle) {
+    if (isOffline && !parcel) {
       const kept = await this.#keepLocally(volume, id, cipher.encrypt(bytes))
       const done = Promise.resolve()
       return { ...kept, bytes: bytes.length, sinceMs, fence, enough: done, all: done }
@@ -277,13 +277,13 @@ export class FileWriter {
       cached.length < quorumCount && mayFindMore(cached.map((offer) => offer.id))
         ? await stores.offersFor(quorumCount)
         : cached
-    const object = bundle ? bytes : cipher.encrypt(bytes)
-    const hash = bundle?.[0]?.hash ?? host.hash(object)
-    for (const one of bundle ?? [{ hash }]) volume.uploads.begin(one.hash, signal)
+    const object = parcel ? bytes : cipher.encrypt(bytes)
+    const hash = parcel?.[0]?.hash ?? host.hash(object)
+    for (const one of parcel ?? [{ hash }]) volume.uploads.begin(one.hash, signal)
     const ranked = stripeCount
       ? rankStripedStores(hash, offers, { path, count: stripeCount * copiesCount })
       : rankStores(hash, offers)
-    const base = bundle ? undefined : volume.recentChunks.findBase(object)
+    const base = parcel ? undefined : volume.recentChunks.findBase(object)
     const hasBase = (store: PeerId): boolean => base?.stores.includes(store) === true && stores.canAppend(store)
     const places = stores
       .sortHealthyFirst(base ? preferHolders(ranked, offers, hasBase) : ranked)
@@ -303,14 +303,14 @@ export class FileWriter {
       if (store === awaited) awaited = undefined
       if (kept.size >= quorumCount && awaited === undefined) resolve()
     }
-    const chain = object.length >= CHAINED_BYTES_MIN && !base && !bundle ? this.#chains.start() : undefined
+    const chain = object.length >= CHAINED_BYTES_MIN && !base && !parcel ? this.#chains.start() : undefined
     const copy = async (): Promise<void> => {
       for (let place = places.shift(); place !== undefined && !signal.aborted; place = places.shift())
         try {
           const signature = await volume.withCapability('write', (capability) => {
             const send = (isThere: boolean, ending: AbortSignalLike) => {
               const transfer = { capability, timeoutMs: PUT_MS, signal: ending }
-              if (bundle) return objects.putBundle(place, { volume: id, objects: bundle, bytes }, transfer)
+              if (parcel) return objects.putParcel(place, { volume: id, objects: parcel, bytes }, transfer)
               const options = { ...transfer, isThere, isHashed: true }
               const ask = async (more?: Partial<PutOptions>) =>
                 (await objects.put(place, { volume: id, hash }, object, { ...options, ...more })).signature
@@ -367,7 +367,7 @@ export class FileWriter {
       // A full store is up, so it does not lower an automatic quorum.
       if (kept.size < (full.size > 0 || signal.aborted ? quorumCount : requiredCount)) reject(explain())
       else resolve()
-      if (kept.size > 0 && !bundle) volume.recentChunks.add(object, { hash, stores: [...kept.keys()] }, base)
+      if (kept.size > 0 && !parcel) volume.recentChunks.add(object, { hash, stores: [...kept.keys()] }, base)
     })
     return { hash, bytes: bytes.length, sinceMs, stores: kept, fence, enough, all }
   }

@@ -1,11 +1,11 @@
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { isBundleSigned } from '../bundle.ts'
+import { isParcelSigned } from '../parcel.ts'
 import { isAcknowledged, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import {
   PERMIT_CONTEXT,
   type AskObjects,
-  type Bundle,
+  type Parcel,
   type Objects,
   type PutOptions,
   type TransferOptions,
@@ -67,17 +67,17 @@ export class GridObjects implements Objects {
     throw new RoostError('SIGNATURE_INVALID', `store ${store} sent an invalid acknowledgement for object ${hash}`)
   }
 
-  async putBundle(
+  async putParcel(
     store: PeerId,
-    { volume, objects, bytes }: Bundle,
+    { volume, objects, bytes }: Parcel,
     { capability, ...options }: TransferOptions,
   ): Promise<Uint8Array> {
     const { host, own, ask } = this.#dependencies
-    const request = { method: 'put', name: { volume, hash: objects[0]!.hash }, capability, isBundle: true } as const
+    const request = { method: 'put', name: { volume, hash: objects[0]!.hash }, capability, isParcel: true } as const
     if (store === host.self) return own.answer(store, request, { body: bytes })
     const signature = await ask(store, request, bytes, options)
-    if (isBundleSigned({ volume, store, objects }, signature, host.runtime.crypto)) return signature
-    throw new RoostError('SIGNATURE_INVALID', `store ${store} sent an invalid acknowledgement for a bundle`)
+    if (isParcelSigned({ volume, store, objects }, signature, host.runtime.crypto)) return signature
+    throw new RoostError('SIGNATURE_INVALID', `store ${store} sent an invalid acknowledgement for a parcel`)
   }
 
   async get(store: PeerId, name: ObjectName, { capability, ...options }: TransferOptions): Promise<Uint8Array> {

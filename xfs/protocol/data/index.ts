@@ -1,4 +1,4 @@
-export { BundleWriter, type BundleOutcome, type SmallFile } from './bundle-writer.ts'
+export { ParcelWriter, type ParcelOutcome, type SmallFile } from './parcel-writer.ts'
 export { Capabilities } from './capabilities.ts'
 export { RepairLoop } from './repair-loop.ts'
 export { Collector } from './collector.ts'

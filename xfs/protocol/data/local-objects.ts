@@ -1,6 +1,6 @@
 import { concat } from 'uint8arrays/concat'
 import { free, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { signBundle, unpackBundle } from '../bundle.ts'
+import { signParcel, unpackParcel } from '../parcel.ts'
 import { acknowledge, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { GetOptions, Allocate, ObjectStore, StorePutOptions } from './object-store.ts'
@@ -62,7 +62,7 @@ export class LocalObjects {
   ): Promise<Uint8Array> {
     const { method, name, capability, isUnchecked, base, via } = request
     if (method === 'get') return this.get(this.#holderOf(caller, request), capability, name, { allocate, isUnchecked })
-    if (request.isBundle) return this.#putBundle(caller, request, body)
+    if (request.isParcel) return this.#putParcel(caller, request, body)
     if (via === undefined) return (await this.put(caller, capability, name, body, { base })).signature
     const bytes = await this.#fetch(caller, via, request)
     const { signature } = await this.put(caller, capability, name, bytes)
@@ -70,12 +70,12 @@ export class LocalObjects {
     return signature
   }
 
-  /** Stores the objects of a bundle under their hashes, and signs for them all. */
-  async #putBundle(caller: PeerId, { name, capability }: ObjectRequest, body: Uint8Array): Promise<Uint8Array> {
+  /** Stores the objects of a parcel under their hashes, and signs for them all. */
+  async #putParcel(caller: PeerId, { name, capability }: ObjectRequest, body: Uint8Array): Promise<Uint8Array> {
     const { host, store, check, reclaimer } = this.#dependencies
     const { volume } = name
     await check(capability, caller, name, 'write')
-    const parts = unpackBundle(body).map((bytes) => ({ hash: host.hash(bytes), bytesCount: bytes.length, bytes }))
+    const parts = unpackParcel(body).map((bytes) => ({ hash: host.hash(bytes), bytesCount: bytes.length, bytes }))
     // The caller reuses the buffer, so no put may outlast this call.
     const outcomes = await Promise.allSettled(
       parts.map(({ hash, bytes }) => {
@@ -85,7 +85,7 @@ export class LocalObjects {
     )
     const failure = outcomes.find((outcome) => outcome.status === 'rejected')
     if (failure) throw failure.reason
-    return signBundle({ volume, store: host.self, objects: parts }, host.runtime.crypto)
+    return signParcel({ volume, store: host.self, objects: parts }, host.runtime.crypto)
   }
 
   /** Returns the node whose capability a reader may use. */

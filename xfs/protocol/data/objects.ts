@@ -1,5 +1,5 @@
 import { RoostError, type AbortSignalLike, type PeerId, type Plain } from '../../../overlay/index.ts'
-import type { BundledObject } from '../bundle.ts'
+import type { ParcelledObject } from '../parcel.ts'
 import type { Acknowledgement, ObjectName, VolumeId } from '../objects.ts'
 
 /** Accesses objects on any node. Requests to this node bypass the network. */
@@ -9,17 +9,17 @@ export interface Objects {
    * `ObjectStore.put`, with `DENIED` if the capability is insufficient, or with a network error.
    */
   put(store: PeerId, name: ObjectName, bytes: Uint8Array, options: PutOptions): Promise<Acknowledgement>
-  /** Like `put`, for the objects in a bundle. Returns the store's signature for them all. */
-  putBundle(store: PeerId, bundle: Bundle, options: TransferOptions): Promise<Uint8Array>
+  /** Like `put`, for the objects in a parcel. Returns the store's signature for them all. */
+  putParcel(store: PeerId, parcel: Parcel, options: TransferOptions): Promise<Uint8Array>
   /**
    * Fetches an object and verifies its hash. Rejects with the errors of `ObjectStore.get`, `DENIED` or a network error.
    */
   get(store: PeerId, name: ObjectName, options: TransferOptions): Promise<Uint8Array>
 }
 
-export interface Bundle {
+export interface Parcel {
   readonly volume: VolumeId
-  readonly objects: readonly BundledObject[]
+  readonly objects: readonly ParcelledObject[]
   readonly bytes: Uint8Array
 }
 
@@ -82,8 +82,8 @@ export interface ObjectRequest {
   readonly isUnchecked?: boolean
   /** For a put, the hash of a stored object. The new object consists of that one followed by the body. */
   readonly base?: string
-  /** For a put, says that the body is a bundle. `name` is then that of its first object. */
-  readonly isBundle?: boolean
+  /** For a put, says that the body is a parcel. `name` is then that of its first object. */
+  readonly isParcel?: boolean
   /** For a put, the store to fetch the object from. For the get that follows, the writer, who holds the capability. */
   readonly via?: PeerId
   /** With `via`, the writer's signature that lets the new store read this one object. */

@@ -9,7 +9,7 @@ import {
   RoostError,
   type PeerId,
 } from '../../../overlay/index.ts'
-import { BUNDLE_FORMAT } from '../catalog/index.ts'
+import { PARCEL_FORMAT } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
@@ -147,8 +147,8 @@ export class Stores {
     return Number(this.#host.nodes.get(store)?.attributes['CatalogFormat']) >= APPEND_FORMAT
   }
 
-  canBundle(store: PeerId): boolean {
-    return Number(this.#host.nodes.get(store)?.attributes['CatalogFormat']) >= BUNDLE_FORMAT
+  canParcel(store: PeerId): boolean {
+    return Number(this.#host.nodes.get(store)?.attributes['CatalogFormat']) >= PARCEL_FORMAT
   }
 
   /** Reports whether another node's store can be relied on to fetch objects and pass them on. */

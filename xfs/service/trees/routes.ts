@@ -1,6 +1,6 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, jsonBody, route } from '../../../lib/http/routes/index.ts'
-import type { BundleWriter } from '../../protocol/index.ts'
+import type { ParcelWriter } from '../../protocol/index.ts'
 import type { Files } from '../files.ts'
 import type { Members } from '../members.ts'
 import { AS_MEMBER, AS_MEMBER_OR_JOB, json } from '../openapi.ts'
@@ -47,11 +47,11 @@ export const routes = {
 interface Dependencies {
   readonly files: Files
   readonly members: Members
-  readonly bundles: BundleWriter
+  readonly parcels: ParcelWriter
 }
 
 /** Creates the routes that copies of whole trees use, relative to `/xfs`. */
-export function treeRoutes({ files, members, bundles }: Dependencies) {
+export function treeRoutes({ files, members, parcels }: Dependencies) {
   return createRouter()
     .openapi(routes.subtree, async (context) => {
       const [{ volume }, { path, after = '' }] = [context.req.valid('param'), context.req.valid('query')]
@@ -81,6 +81,6 @@ export function treeRoutes({ files, members, bundles }: Dependencies) {
       const given = context.req
         .valid('json')
         .files.map(({ contents, ...file }) => ({ ...file, bytes: Buffer.from(contents, 'base64') }))
-      return context.json({ files: await bundles.write(session, given, context.req.raw.signal) }, 200)
+      return context.json({ files: await parcels.write(session, given, context.req.raw.signal) }, 200)
     })
 }

@@ -1,5 +1,5 @@
 import { z } from '@hono/zod-openapi'
-import { BUNDLED_BYTES_MAX, BUNDLED_COUNT_MAX, PATH_CHARS_MAX } from '../../protocol/index.ts'
+import { PARCELLED_BYTES_MAX, PARCELLED_COUNT_MAX, PATH_CHARS_MAX } from '../../protocol/index.ts'
 import { entrySchema } from '../schemas.ts'
 
 const { mode, modifiedMs, owner, group, members, defaults } = entrySchema.shape
@@ -59,10 +59,10 @@ export const smallFilesSchema = z.object({
         path: z.string().min(1).max(PATH_CHARS_MAX),
         mode: z.int().min(0).max(0o777).openapi({ description: 'The mode, if the file is new.' }),
         modifiedMs: z.int().min(0),
-        contents: z.base64().max(4 * Math.ceil(BUNDLED_BYTES_MAX / 3)),
+        contents: z.base64().max(4 * Math.ceil(PARCELLED_BYTES_MAX / 3)),
       }),
     )
-    .max(BUNDLED_COUNT_MAX),
+    .max(PARCELLED_COUNT_MAX),
 })
 
 const bytesCount = z.coerce.number().int().min(0)

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { weigh } from '../../../../overlay/replica/model/plain.ts'
 import { COMMAND_WEIGHT_MAX } from '../../../../overlay/replica/model/entry.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_STORES_COUNT_MAX, COPIES_COUNT_MAX } from '../../../../xfs/protocol/catalog/index.ts'
-import { signBundle } from '../../../../xfs/protocol/bundle.ts'
+import { signParcel } from '../../../../xfs/protocol/parcel.ts'
 import { acknowledge } from '../../../../xfs/protocol/index.ts'
 import { cryptoOf, CatalogFixture, MIB, OTHER, OWNER, STORE } from './catalog-fixture.ts'
 
@@ -60,38 +60,40 @@ test('the largest batch of signed extents fits in one command', () => {
   expect(weigh(command)).toBeLessThan(COMMAND_WEIGHT_MAX - 1_024)
 })
 
-const bundleReceipt = (store: string, bytesCount = 5) => ({
+const parcelReceipt = (store: string, bytesCount = 5) => ({
   store,
-  signature: signBundle({ volume: 'home-000000000000', store, objects: [{ hash, bytesCount }] }, cryptoOf(store)),
+  signature: signParcel({ volume: 'home-000000000000', store, objects: [{ hash, bytesCount }] }, cryptoOf(store)),
 })
-const bundled = {
+const parcelled = {
   type: 'write-files',
   files: [{ path: '/f', mode: 0o644, modifiedMs: 1, sizeBytes: 5, hash }],
 } as const
 
 test.each([
-  ['only one store has signed', [bundleReceipt(STORE)]],
-  ['one store has signed twice', [bundleReceipt(STORE), bundleReceipt(STORE)]],
-  ['one store has signed for other objects', [bundleReceipt(STORE), bundleReceipt(OTHER, 6)]],
+  ['only one store has signed', [parcelReceipt(STORE)]],
+  ['one store has signed twice', [parcelReceipt(STORE), parcelReceipt(STORE)]],
+  ['one store has signed for other objects', [parcelReceipt(STORE), parcelReceipt(OTHER, 6)]],
   [
     'a third store has not signed',
-    [bundleReceipt(STORE), bundleReceipt(OTHER), { ...bundleReceipt(OTHER), store: OWNER }],
+    [parcelReceipt(STORE), parcelReceipt(OTHER), { ...parcelReceipt(OTHER), store: OWNER }],
   ],
-])('rejects a bundle if %s', (_what, receipts) => {
+])('rejects a parcel if %s', (_what, receipts) => {
   const fixture = attested()
-  expect(() => fixture.execute({ ...bundled, receipts })).toThrow('valid receipts from 2 different stores')
-  expect(fixture.execute({ ...bundled, receipts: [STORE, OTHER].map((store) => bundleReceipt(store)) })).toMatchObject({
+  expect(() => fixture.execute({ ...parcelled, receipts })).toThrow('valid receipts from 2 different stores')
+  expect(
+    fixture.execute({ ...parcelled, receipts: [STORE, OTHER].map((store) => parcelReceipt(store)) }),
+  ).toMatchObject({
     files: [{ mode: 0o644 }],
   })
 })
 
-test("a bundle neither writes nor reveals another member's private file", () => {
+test("a parcel neither writes nor reveals another member's private file", () => {
   const fixture = attested()
-  const receipts = [STORE, OTHER].map((store) => bundleReceipt(store))
-  fixture.execute({ ...bundled, files: [{ ...bundled.files[0], mode: 0o600 }], receipts })
+  const receipts = [STORE, OTHER].map((store) => parcelReceipt(store))
+  fixture.execute({ ...parcelled, files: [{ ...parcelled.files[0], mode: 0o600 }], receipts })
   const { entry } = fixture.query({ type: 'open', place: file.place })
   const open = (by: string) =>
     fixture.query({ type: 'open-files', by, files: [{ path: '/f', version: entry.version }] })
   expect([open(OWNER), open(OTHER)]).toMatchObject([{ extents: [{ hash }] }, { extents: [{ hash: '' }] }])
-  expect(fixture.execute({ ...bundled, by: OTHER, receipts })).toEqual({ type: 'written-files', files: [{}] })
+  expect(fixture.execute({ ...parcelled, by: OTHER, receipts })).toEqual({ type: 'written-files', files: [{}] })
 })

@@ -16,7 +16,7 @@ export {
 export { createEntry, linkEntry, removeEntry, renameEntry } from './tree-commands.ts'
 export { setAccess, setAttributes, setMetadata } from './metadata-commands.ts'
 export { addToDraft, amendFile, copyFile, requireReplaceable, stageExtents, writeFile } from './content-commands.ts'
-export { writeFiles } from './bundle-command.ts'
+export { writeFiles } from './parcel-command.ts'
 export { openSmallFiles } from './small-files-query.ts'
 export { addCopy, clearMaintenanceFlag, dropCopy } from './replica-commands.ts'
 export { acquireLock, lockHolderOf, rangeOf } from './lock-commands.ts'

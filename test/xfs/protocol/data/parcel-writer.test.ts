@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { Abort } from '../../../../overlay/index.ts'
 import { VOLUME } from '../../../../sim/files/index.ts'
-import { packBundle, unpackBundle } from '../../../../xfs/protocol/bundle.ts'
-import { BundleWriter, type SmallFile } from '../../../../xfs/protocol/index.ts'
+import { packParcel, unpackParcel } from '../../../../xfs/protocol/parcel.ts'
+import { ParcelWriter, type SmallFile } from '../../../../xfs/protocol/index.ts'
 import { VolumeFixture } from './volume-fixture.ts'
 
 const fileOf = (path: string, text = path): SmallFile => ({
@@ -15,7 +15,7 @@ const many = (count: number, prefix = '/f'): SmallFile[] =>
   Array.from({ length: count }, (_, at) => fileOf(`${prefix}${at}`))
 
 const write = (fixture: VolumeFixture, files: readonly SmallFile[]) =>
-  fixture.do(({ parts, writer, volume }) => new BundleWriter({ ...parts, writer }).write(volume, files, new Abort()))
+  fixture.do(({ parts, writer, volume }) => new ParcelWriter({ ...parts, writer }).write(volume, files, new Abort()))
 
 const read = (fixture: VolumeFixture, path: string): Promise<string> =>
   fixture.do(async ({ reader, volume }) => {
@@ -47,7 +47,7 @@ test('a file that cannot be written is left to a single write, and does not stop
   expect(await read(fixture, '/old')).toBe('/old')
 })
 
-test('a bundle stays within the quota', async () => {
+test('a parcel stays within the quota', async () => {
   const fixture = await VolumeFixture.begin({ quotaBytes: 7 })
   expect(await write(fixture, many(3))).toEqual([{ mode: 0o640 }, { mode: 0o640 }, {}])
 })
@@ -73,14 +73,14 @@ test('small files are read together, except those that have changed or are large
   expect(texts).toEqual(['/f0', '/f1', undefined, undefined, undefined])
 })
 
-test('a bundle that is cut short, or has an empty object or too many, is malformed', () => {
-  const [one, whole] = [new Uint8Array([7]), packBundle([new Uint8Array([1, 2]), new Uint8Array([3])])]
-  expect(unpackBundle(whole)).toEqual([new Uint8Array([1, 2]), new Uint8Array([3])])
+test('a parcel that is cut short, or has an empty object or too many, is malformed', () => {
+  const [one, whole] = [new Uint8Array([7]), packParcel([new Uint8Array([1, 2]), new Uint8Array([3])])]
+  expect(unpackParcel(whole)).toEqual([new Uint8Array([1, 2]), new Uint8Array([3])])
   const bad = [
     whole.subarray(0, 8),
     whole.subarray(0, 10),
-    packBundle([new Uint8Array()]),
-    packBundle(Array(257).fill(one)),
+    packParcel([new Uint8Array()]),
+    packParcel(Array(257).fill(one)),
   ]
-  for (const bundle of bad) expect(() => unpackBundle(bundle)).toThrow('of a bundle is invalid')
+  for (const parcel of bad) expect(() => unpackParcel(parcel)).toThrow('of a parcel is invalid')
 })

@@ -1,10 +1,10 @@
 import { RoostError } from '../../../../overlay/index.ts'
-import { isBundleSigned, type BundledObject } from '../../bundle.ts'
+import { isParcelSigned, type ParcelledObject } from '../../parcel.ts'
 import { ENCRYPTION_OVERHEAD_BYTES } from '../../objects.ts'
 import type { CatalogReply } from '../messages.ts'
 import type { CatalogState, CommandOf } from './state.ts'
 
-/** Checks a bundle's receipts once, and then has `apply` run a `write` for each of its files. */
+/** Checks a parcel's receipts once, and then has `apply` run a `write` for each of its files. */
 export function writeFiles(
   state: CatalogState,
   command: CommandOf<'write-files'>,
@@ -32,7 +32,7 @@ export function writeFiles(
 /** Demands the full write quorum. An automatic one is lowered only for single files, which the leader can copy. */
 function requireReceipts(state: CatalogState, { files, receipts }: CommandOf<'write-files'>): void {
   const { id: volume, quorumCount, keyId } = state.requireVolume()
-  const objects = new Map<string, BundledObject>()
+  const objects = new Map<string, ParcelledObject>()
   for (const { hash, sizeBytes } of files) {
     const bytesCount = sizeBytes + (keyId ? ENCRYPTION_OVERHEAD_BYTES : 0)
     if (hash !== '') objects.set(`${hash}/${bytesCount}`, { hash, bytesCount })
@@ -40,9 +40,9 @@ function requireReceipts(state: CatalogState, { files, receipts }: CommandOf<'wr
   const signed = { volume, objects: [...objects.values()] }
   const signers = new Set(
     receipts
-      .filter(({ store, signature }) => isBundleSigned({ ...signed, store }, signature, state.host.runtime.crypto))
+      .filter(({ store, signature }) => isParcelSigned({ ...signed, store }, signature, state.host.runtime.crypto))
       .map(({ store }) => store),
   )
   if (signers.size < receipts.length || (objects.size > 0 && signers.size < quorumCount))
-    throw new RoostError('SIGNATURE_INVALID', `a bundle needs valid receipts from ${quorumCount} different stores`)
+    throw new RoostError('SIGNATURE_INVALID', `a parcel needs valid receipts from ${quorumCount} different stores`)
 }

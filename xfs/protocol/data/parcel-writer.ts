@@ -1,6 +1,6 @@
 import { asRoostError, COMMAND_WEIGHT_MAX, weigh, type AbortSignalLike } from '../../../overlay/index.ts'
-import { BUNDLE_OVERHEAD_BYTES, BUNDLED_COUNT_MAX, packBundle } from '../bundle.ts'
-import { BUNDLE_FORMAT } from '../catalog/index.ts'
+import { PARCEL_OVERHEAD_BYTES, PARCELLED_COUNT_MAX, packParcel } from '../parcel.ts'
+import { PARCEL_FORMAT } from '../catalog/index.ts'
 import { ENCRYPTION_OVERHEAD_BYTES, OBJECT_BYTES_MAX } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { FileWriter } from './file-writer.ts'
@@ -17,14 +17,14 @@ export interface SmallFile {
   readonly path: string
   readonly mode: number
   readonly modifiedMs: number
-  /** At most `BUNDLED_BYTES_MAX`. */
+  /** At most `PARCELLED_BYTES_MAX`. */
   readonly bytes: Uint8Array
 }
 
 /** Without a mode, the file was not written. */
-export type BundleOutcome = ReplyOf<'written-files'>['files'][number]
+export type ParcelOutcome = ReplyOf<'written-files'>['files'][number]
 
-export interface BundleWriterDependencies {
+export interface ParcelWriterDependencies {
   readonly host: Pick<DataHost, 'hash'>
   readonly writer: FileWriter
   readonly stores: Stores
@@ -34,26 +34,26 @@ export interface BundleWriterDependencies {
  * Writes small files with one transfer, receipt, sync and catalog command for many. It handles only the common case. A
  * file that it does not write, for example with too few stores or an older one, must be written by itself.
  */
-export class BundleWriter {
-  readonly #dependencies: BundleWriterDependencies
+export class ParcelWriter {
+  readonly #dependencies: ParcelWriterDependencies
 
-  constructor(dependencies: BundleWriterDependencies) {
+  constructor(dependencies: ParcelWriterDependencies) {
     this.#dependencies = dependencies
   }
 
   /** Returns an outcome for each file. After an error, any of the files may have been written. */
-  async write(volume: VolumeSession, files: readonly SmallFile[], signal: AbortSignalLike): Promise<BundleOutcome[]> {
-    const outcomes: BundleOutcome[] = []
-    for (const bundle of splitIntoBundles(files))
-      outcomes.push(...((await this.#writeBundle(volume, bundle, signal)) ?? bundle.map(() => ({}))))
+  async write(volume: VolumeSession, files: readonly SmallFile[], signal: AbortSignalLike): Promise<ParcelOutcome[]> {
+    const outcomes: ParcelOutcome[] = []
+    for (const parcel of splitIntoParcels(files))
+      outcomes.push(...((await this.#writeParcel(volume, parcel, signal)) ?? parcel.map(() => ({}))))
     return outcomes
   }
 
-  async #writeBundle(
+  async #writeParcel(
     volume: VolumeSession,
     files: readonly SmallFile[],
     signal: AbortSignalLike,
-  ): Promise<readonly BundleOutcome[] | undefined> {
+  ): Promise<readonly ParcelOutcome[] | undefined> {
     const { host, writer } = this.#dependencies
     const [info, cipher] = await Promise.all([volume.known(), volume.cipher()])
     const stores = this.#dependencies.stores.matching(info.where)
@@ -61,8 +61,8 @@ export class BundleWriter {
     const reachable = offers.filter(({ id }) => stores.mayAnswer(id))
     // A write that leaves a single copy has to say so.
     const neededCount = Math.max(info.quorumCount, Math.min(2, info.copiesCount))
-    if (info.isOffline || reachable.length < neededCount || !offers.every(({ id }) => stores.canBundle(id))) return
-    if ((info.format ?? 1) < BUNDLE_FORMAT && !(files.length >= UPGRADE_COUNT_MIN && (await upgrade(volume)))) return
+    if (info.isOffline || reachable.length < neededCount || !offers.every(({ id }) => stores.canParcel(id))) return
+    if ((info.format ?? 1) < PARCEL_FORMAT && !(files.length >= UPGRADE_COUNT_MIN && (await upgrade(volume)))) return
     const objects = new Map<string, Uint8Array>()
     const listed = files.map(({ bytes, ...file }) => {
       if (bytes.length === 0) return { ...file, sizeBytes: 0, hash: '' }
@@ -72,9 +72,9 @@ export class BundleWriter {
       return { ...file, sizeBytes: bytes.length, hash }
     })
     if (objects.size === 0) return commit(volume, { files: listed, receipts: [] })
-    const bundle = Array.from(objects, ([hash, { length }]) => ({ hash, bytesCount: length }))
+    const parcel = Array.from(objects, ([hash, { length }]) => ({ hash, bytesCount: length }))
     const path = files[0]!.path
-    const upload = await writer.begin(volume, packBundle([...objects.values()]), { path, offers, bundle, signal })
+    const upload = await writer.begin(volume, packParcel([...objects.values()]), { path, offers, parcel, signal })
     try {
       await writer.settle([upload])
       const receipts = Array.from(upload.stores, ([store, signature]) => ({ store, signature }))
@@ -89,7 +89,7 @@ export class BundleWriter {
 type WriteFiles = Omit<Extract<Parameters<VolumeSession['execute']>[1], { type: 'write-files' }>, 'type'>
 
 /** Returns undefined if single writes may fare better: some may fit a quota, and an offline volume takes them. */
-async function commit(volume: VolumeSession, command: WriteFiles): Promise<readonly BundleOutcome[] | undefined> {
+async function commit(volume: VolumeSession, command: WriteFiles): Promise<readonly ParcelOutcome[] | undefined> {
   try {
     return (await volume.execute('written-files', { type: 'write-files', ...command })).files
   } catch (thrown) {
@@ -102,7 +102,7 @@ async function commit(volume: VolumeSession, command: WriteFiles): Promise<reado
 /** Raises a volume's format. Returns false if a replica is too old, or the member may not. */
 async function upgrade(volume: VolumeSession): Promise<boolean> {
   try {
-    await volume.execute('done', { type: 'upgrade', format: BUNDLE_FORMAT })
+    await volume.execute('done', { type: 'upgrade', format: PARCEL_FORMAT })
     await volume.info()
     return true
   } catch {
@@ -112,21 +112,21 @@ async function upgrade(volume: VolumeSession): Promise<boolean> {
 }
 
 /** Splits files into runs that each fit in one object and one command. */
-function* splitIntoBundles(files: readonly SmallFile[]): Generator<readonly SmallFile[], void, void> {
-  let bundle: SmallFile[] = []
+function* splitIntoParcels(files: readonly SmallFile[]): Generator<readonly SmallFile[], void, void> {
+  let parcel: SmallFile[] = []
   let [bytesCount, weight] = [0, 0]
   for (const file of files) {
-    const moreBytes = file.bytes.length + ENCRYPTION_OVERHEAD_BYTES + BUNDLE_OVERHEAD_BYTES
+    const moreBytes = file.bytes.length + ENCRYPTION_OVERHEAD_BYTES + PARCEL_OVERHEAD_BYTES
     const moreWeight = WEIGHT.file + weigh(file.path)
     const isFull = bytesCount + moreBytes > OBJECT_BYTES_MAX || weight + moreWeight > COMMAND_WEIGHT_MAX - WEIGHT.rest
-    if (isFull || bundle.length === BUNDLED_COUNT_MAX) {
-      yield bundle
-      bundle = []
+    if (isFull || parcel.length === PARCELLED_COUNT_MAX) {
+      yield parcel
+      parcel = []
       bytesCount = weight = 0
     }
-    bundle.push(file)
+    parcel.push(file)
     bytesCount += moreBytes
     weight += moreWeight
   }
-  if (bundle.length > 0) yield bundle
+  if (parcel.length > 0) yield parcel
 }
