@@ -538,6 +538,11 @@ export const ERROR_CODES = {
     meaning: 'the file is not an intact tar archive',
     hint: 'the entries before the damage were imported; check the file with `tar tf`',
   },
+  FILE_ARCHIVED: {
+    exit: EXIT.conflict,
+    meaning: "the file's contents are only in an archive",
+    hint: 'a recall from tape can take hours; jobs that stage the file recall it themselves',
+  },
   ENOSPC: {
     exit: EXIT.failed,
     meaning: 'too few stores have free space',

@@ -118,6 +118,10 @@ export async function show(context: CommandContext, path: string): Promise<void>
   output.line(`inode     ${entry.inode}, version ${entry.version}`)
   output.line(`modified  ${timeText(entry.modifiedMs)}`)
   output.line(`changed   ${timeText(entry.changedMs)}`)
+  if (entry.archived)
+    output.line(
+      `archived  ${entry.archived === 'freed' ? 'and freed; `roost fs recall` brings it back' : 'and still on disk'}`,
+    )
   if (entry.lifetimeMs !== undefined) output.line(`expires   in ${durationText(entry.lifetimeMs)}`)
   for (const { member, leftMs } of entry.pins ?? [])
     output.line(`pinned    for ${durationText(leftMs)} by ${members.full(member)}`)

@@ -104,7 +104,8 @@ export class Namespace {
   async truncate(inode: Inode, sizeBytes: number, checkPath?: () => void): Promise<void> {
     const isThroughHandle = !checkPath
     writable(inode.id)
-    if (!isThroughHandle) await this.#session.view(inode.id, { type: 'open', isRead: false, isWrite: true })
+    if (!isThroughHandle)
+      await this.#session.view(inode.id, { type: 'open', isRead: false, isWrite: true, keepsContents: sizeBytes > 0 })
     checkPath?.()
     const file = this.#files.acquire(inode)
     file.writersCount++

@@ -169,6 +169,10 @@ export const entrySchema = z
       .optional()
       .openapi({ description: 'The default ACL of a directory, which new entries inherit.' }),
     damagedAt: count.optional().openapi({ description: 'The offset of the first chunk known to have no good copy.' }),
+    archived: z
+      .enum(['copied', 'freed'])
+      .optional()
+      .openapi({ description: 'Set if the contents are also in an archive (`copied`), or only there (`freed`).' }),
     lifetimeMs: count.optional().openapi({ description: 'The time until this name is deleted.' }),
     pins: z
       .array(z.object({ member: peer, leftMs: count }))

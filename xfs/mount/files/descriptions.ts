@@ -62,7 +62,8 @@ export class Descriptions {
     const file = this.#files.acquire(this.#session.cache.get(id) ?? (await this.#session.inode(id)))
     let leave: Description['leave']
     try {
-      const view = delegation.covers(id) ? undefined : await this.#revalidate(file.inode, { isRead, isWrite })
+      const access = { isRead, isWrite, keepsContents: !(flags & O_TRUNC) }
+      const view = delegation.covers(id) ? undefined : await this.#revalidate(file.inode, access)
       checkPath()
       this.#files.requireCurrent(node)
       if (view && isRead) file.opened(view)
@@ -217,7 +218,10 @@ export class Descriptions {
    * Fetches a file's latest version. The kernel may have reached it through a cached name that now leads elsewhere.
    * `ESTALE` then makes it look up the path again, but only once.
    */
-  async #revalidate(inode: Inode, access: { readonly isRead: boolean; readonly isWrite: boolean }): Promise<View> {
+  async #revalidate(
+    inode: Inode,
+    access: Readonly<Record<'isRead' | 'isWrite' | 'keepsContents', boolean>>,
+  ): Promise<View> {
     const name = isInSnapshot(inode.id) ? undefined : inode.name
     try {
       return await this.#session.view(inode.id, { type: 'open', ...access, ...(name && { name }) })

@@ -14,6 +14,7 @@ export class FuseError extends Error {
 
 const EQUIVALENTS: Readonly<Record<string, ErrnoName>> = {
   DENIED: 'EACCES',
+  FILE_ARCHIVED: 'ENODATA',
   KEY_REQUIRED: 'EACCES',
   NOT_MEMBER: 'EACCES',
   CREDENTIAL_REVOKED: 'EACCES',

@@ -30,6 +30,7 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   lock: null,
   unlock: null,
   'renew-locks': null,
+  unarchive: null,
   'add-copy': null,
   'drop-copy': null,
   trimmed: null,
@@ -47,7 +48,19 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   'set-heir': null,
 }
 
-const DETAILS = ['inode', 'name', 'owner', 'group', 'sizeBytes', 'copiesCount', 'quotaBytes', 'forMs', 'trashMs']
+const DETAILS = [
+  'inode',
+  'name',
+  'owner',
+  'group',
+  'sizeBytes',
+  'copiesCount',
+  'quotaBytes',
+  'forMs',
+  'trashMs',
+  'archive',
+  'frees',
+]
 
 /** Applies a command and records it. Every replica does so, because the leader may be the member's own machine. */
 export function applyAudited<Reply>(

@@ -33,7 +33,12 @@ import {
   answerHistoryQuery,
   answerKeyQuery,
   answerPathQuery,
+  archiveFiles,
   authorizeNode,
+  listForArchive,
+  readArchiveBlock,
+  requireArchiveNode,
+  unarchiveChunks,
   beginMerge,
   clearMaintenanceFlag,
   collectGarbage,
@@ -161,7 +166,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const { volume, host, atMs } = this.#state
     if (!volume?.isQuorumAuto || expiredReceipts(volume, command, atMs).length > 0)
       return this.#renewReceipts(command, peer, id)
-    return host.completeQuorum?.(command, id, () => this.#state.requireAllowed('fs.write', command.by, peer))
+    return host.completeQuorum?.(command, id, () => {
+      if (command.type === 'unarchive') requireArchiveNode(this.#state, command, peer)
+      else this.#state.requireAllowed('fs.write', command.by, peer)
+    })
   }
 
   /** Renews the receipts of a sender that may be of the first release. All others renew their own. */
@@ -249,6 +257,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'grow') return growVolume(this.#state, command)
     if (command.type === 'add-copy') return addCopy(this.#state, command)
     if (command.type === 'drop-copy') return dropCopy(this.#state, command)
+    if (command.type === 'unarchive') return unarchiveChunks(this.#state, command, peer)
     if (command.type === 'trimmed') return clearMaintenanceFlag(this.#state, 'hasSurplus')
     if (command.type === 'rebalanced') return clearMaintenanceFlag(this.#state, 'isUneven')
     if (command.type === 'restore-quorum') return restoreQuorum(this.#state)
@@ -320,6 +329,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         this.#state.requireVolumeOwner(by)
         this.rebuilds.addMerged(command.source, peer, command)
         return { type: 'done' }
+      case 'archive':
+        return archiveFiles(this.#state, command, by, peer)
       case 'undelete':
         return undelete(this.#state, command, by)
       case 'purge-trash':
@@ -447,6 +458,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       case 'trash':
       case 'changes':
         return answerHistoryQuery(this.#state, query, peer)
+      case 'archive-list':
+        return listForArchive(this.#state, query, peer)
+      case 'archive-block':
+        return readArchiveBlock(this.#state, query)
       case 'block':
         return readBlock(this.#state, query)
       default:

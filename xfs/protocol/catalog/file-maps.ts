@@ -1,7 +1,7 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { COPIES_COUNT_MAX } from './policy.ts'
-import { BLOCK_EXTENTS_COUNT, blockKey, type Extent, type Rows, type Upload } from './rows.ts'
+import { BLOCK_EXTENTS_COUNT, blockKey, type ArchiveCopy, type Extent, type Rows, type Upload } from './rows.ts'
 import { findReferringSnapshot } from './snapshots.ts'
 
 /** The maximum number of uploads in progress. One that stalls for `UPLOAD_MS` of group time loses its objects. */
@@ -55,6 +55,45 @@ export class FileMaps {
   /** Reports whether a map can still be read. The map of a deleted file is eventually garbage-collected. */
   exists(map: number): boolean {
     return this.#rows.blocks.get(blockKey(map, 0)) !== undefined
+  }
+
+  /** Returns a map's copy in an archive, if it has one. */
+  copyOf(map: number | undefined): ArchiveCopy | undefined {
+    return map === undefined || this.#rows.archived.size === 0 ? undefined : this.#rows.archived.get(String(map))
+  }
+
+  isFreed(map: number | undefined): boolean {
+    return this.copyOf(map)?.isFreed === true
+  }
+
+  /** Throws `FILE_ARCHIVED` if a map is freed. The message says what to do, because older nodes lack the code. */
+  requireUnfreed(map: number | undefined, path: string): void {
+    if (!this.isFreed(map)) return
+    const message = `${path || 'this file'} is archived in ${this.copyOf(map)?.archive}; bring it back with \`roost fs recall\``
+    throw new RoostError('FILE_ARCHIVED', message)
+  }
+
+  /** Takes all stores off a map that has a copy in an archive. */
+  free(map: number): void {
+    const withoutStores = (extent: Extent): Extent => ({ ...extent, stores: [] })
+    this.#rows.archived.set(String(map), { ...this.copyOf(map)!, isFreed: true })
+    for (const [block, extents] of this.#blocksOf(map))
+      this.#rows.blocks.set(blockKey(map, block), extents.map(withoutStores))
+  }
+
+  /** Gives an extent of a freed map its stores. */
+  restore({ map, block, at }: ExtentPosition, stores: readonly number[]): void {
+    const extents = this.block(map, block)
+    this.#rows.blocks.set(blockKey(map, block), extents.with(at, { ...extents[at]!, stores }))
+  }
+
+  /** Makes a freed map readable again. Returns false, and changes nothing, if one of its objects has no store. */
+  finishRestore(map: number): boolean {
+    const isMissing = ({ hash, stores }: Extent): boolean => hash !== '' && stores.length === 0
+    if (this.#blocksOf(map).some(([, extents]) => extents.some(isMissing))) return false
+    const { isFreed: _isFreed, ...copy } = this.copyOf(map)!
+    this.#rows.archived.set(String(map), copy)
+    return true
   }
 
   /** Returns the maps that no file or snapshot uses: the retired ones and those in the trash. */
@@ -125,6 +164,13 @@ export class FileMaps {
     return blocks.length
   }
 
+  /** Copies a map together with its place in an archive, for contents that enter or leave the trash. */
+  copyWithArchive(from: number, to: number): void {
+    const copy = this.copyOf(from)
+    this.copy(from, to)
+    if (copy) this.#rows.archived.set(String(to), copy)
+  }
+
   /** Deletes an upload that will not become a file's map, and returns its blocks. */
   take(map: number): readonly (readonly [block: number, extents: readonly Extent[]])[] {
     const blocks = this.#blocksOf(map)
@@ -158,7 +204,7 @@ export class FileMaps {
   ): boolean {
     const extents = this.#rows.blocks.get(blockKey(map, block)) ?? []
     const extent = extents[at]
-    if (extent?.hash !== hash) return false
+    if (extent?.hash !== hash || this.#isOnlyInArchive(map, extent)) return false
     const others = extent.stores.filter((known) => known !== lost && known !== store)
     if (others.length === COPIES_COUNT_MAX) return false
     this.#rows.blocks.set(blockKey(map, block), extents.with(at, { ...extent, stores: [...others, store] }))
@@ -191,14 +237,15 @@ export class FileMaps {
     return true
   }
 
-  /** Yields every extent that has an object, starting at a block key. Includes uploads and retired maps. */
+  /** Yields every extent that has an object in the grid, starting at a block key. Includes uploads and retired maps. */
   *extentsFrom(
     key: string,
   ): Generator<{ readonly key: string; readonly place: ExtentPosition; readonly extent: Extent }> {
     for (const [blockAt, extents] of this.#rows.blocks.entriesFrom(key)) {
       const [map, block] = blockAt.split('/').map(Number) as [number, number]
       for (const [at, extent] of extents.entries())
-        if (extent.hash !== '') yield { key: blockAt, place: { map, block, at }, extent }
+        if (extent.hash !== '' && !this.#isOnlyInArchive(map, extent))
+          yield { key: blockAt, place: { map, block, at }, extent }
     }
   }
 
@@ -235,6 +282,10 @@ export class FileMaps {
       this.#rows.uploads.delete(map)
       this.retire(Number(map), atMs)
     }
+  }
+
+  #isOnlyInArchive(map: number, { stores }: Extent): boolean {
+    return stores.length === 0 && this.isFreed(map)
   }
 
   /** Returns the number of extents that an upload has so far. */
@@ -274,7 +325,10 @@ export class FileMaps {
       const [key, map] = oldest
       const block = this.#rows.blocks.entriesFrom(blockKey(map, 0)).next().value
       if (block?.[0].startsWith(`${map}/`)) this.#rows.blocks.delete(block[0])
-      else this.#rows.retired.delete(key)
+      else {
+        this.#rows.retired.delete(key)
+        this.#rows.archived.delete(String(map))
+      }
     }
     return false
   }

@@ -21,6 +21,8 @@ export const LINEAGE_FORMAT = 6
 export const MERGE_FORMAT = 6
 /** The format in which a volume can allow offline work. */
 const OFFLINE_FORMAT = 6
+/** The format in which files can be archived. */
+const ARCHIVE_FORMAT = 6
 
 const S3_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'put-key',
@@ -49,6 +51,7 @@ export function formatOf(command: CatalogCommand): number {
     return HISTORY_FORMAT
   if (command.type === 'purge-trash' || command.type === 'release-trash') return LINEAGE_FORMAT
   if (command.type === 'merge' || command.type === 'begin-merge' || command.type === 'end-merge') return MERGE_FORMAT
+  if (command.type === 'archive' || command.type === 'unarchive') return ARCHIVE_FORMAT
   if (command.type === 'dissolve') return DISSOLVE_FORMAT
   if (command.type === 'borrow' && command.renewal) return 5
   if ('isQuorumAuto' in command) return 4

@@ -1,4 +1,5 @@
 export { ACCESS_COUNT_MAX, accessChangesFor } from './access.ts'
+export { ARCHIVED_COUNT_MAX, type ArchiveEntry } from './archive-messages.ts'
 export { receiptsIn, type Receipts } from './fence.ts'
 export { SUBTREE_NUMBERS_COUNT, SUBTREE_TYPES, type SubtreePage } from './subtree.ts'
 export { signersOf } from './attested.ts'

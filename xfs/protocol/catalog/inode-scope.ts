@@ -16,6 +16,7 @@ export interface NamedInode {
   readonly name: string
   readonly owner: PeerId
   readonly isDamaged: (inode: Inode) => boolean
+  readonly isArchived: (inode: Inode) => boolean
 }
 
 /** The built-in fields of a search expression. Any other name refers to a user-defined attribute. */
@@ -33,6 +34,7 @@ const FIELDS: Readonly<Record<string, (named: NamedInode) => Value>> = {
   changed: ({ inode }) => timeAt(inode.changedMs),
   // The prefix keeps it from hiding an attribute that users have already set.
   roost_damaged: ({ inode, isDamaged }) => isDamaged(inode),
+  roost_archived: ({ inode, isArchived }) => isArchived(inode),
 }
 
 export function isFieldName(name: string): boolean {

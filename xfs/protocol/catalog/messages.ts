@@ -2,6 +2,7 @@ import { shape, volumeGrantShape, VOTERS_MAX, type ShapeOf } from '../../../over
 import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
+import { archiveCommands, archiveQueries, archiveReplies } from './archive-messages.ts'
 import { bucketCommands, bucketName, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
 import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
@@ -128,6 +129,7 @@ export const catalogCommand = shape.union({
   ...treeCommands(by),
   ...historyCommands,
   ...mergeCommands,
+  ...archiveCommands,
   /** Like `remove`, but the path must lead to a file with this version, or for 0 to no file. */
   'remove-version': shape.record({ ...by, place, isDirectory: shape.boolean, ifVersion: number }),
   ...bucketCommands(shape.record({ map: shape.optional(number), ...attested })),
@@ -283,6 +285,7 @@ export const catalogQuery = shape.union({
   volume: shape.record({}),
   ...bucketQueries,
   ...historyQueries,
+  ...archiveQueries,
   'mount-view': shape.record({ by: shape.peerId, ...mountQuery }),
   /** Issues a capability to the sending node, on behalf of a member. */
   permit: shape.record({ by: shape.peerId, right: shape.oneOf('read', 'write') }),
@@ -355,6 +358,8 @@ const entry = shape.record({
   defaults: shape.optional(defaultAccess),
   /** The offset of the first chunk that has no good copy; see handlers/damage.ts. */
   damagedAt: shape.optional(number),
+  /** Whether the contents are also in an archive (`copied`), or only there (`freed`). */
+  archived: shape.optional(shape.oneOf('copied', 'freed')),
   /** The time until the requested name expires. */
   lifetimeMs: shape.optional(number),
   pins: shape.optional(shape.list(shape.record({ member: shape.peerId, leftMs: number }), PINS_COUNT_MAX)),
@@ -367,6 +372,7 @@ export const catalogReply = shape.union({
   ...bucketReplies,
   ...mountReplies,
   ...historyReplies,
+  ...archiveReplies,
   volume: shape.record({
     id: text,
     owner: shape.peerId,

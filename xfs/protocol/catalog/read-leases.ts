@@ -38,6 +38,7 @@ const INVISIBLE: ReadonlySet<CatalogCommand['type'] | MountChange['type']> = new
   'return-space',
   'stage',
   'take-space',
+  'unarchive',
   'undelegate',
   'unlock',
   'unmount',

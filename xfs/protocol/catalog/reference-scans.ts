@@ -69,7 +69,9 @@ export class ReferenceScans {
         return { type: 'references', prefixes, next }
       const isWantedAnywhere = isAnyStore && !scan.frozen.thinned.has(Number.parseInt(next, 10))
       for (const { hash, stores } of extents)
-        if (hash !== '' && (isWantedAnywhere || stores.includes(store))) prefixes.push(hashPrefixOf(hash))
+        // An extent without stores is a hole, or belongs to a freed map.
+        if (hash !== '' && stores.length > 0 && (isWantedAnywhere || stores.includes(store)))
+          prefixes.push(hashPrefixOf(hash))
       seenCount += extents.length
     }
     this.#scans.delete(peer)

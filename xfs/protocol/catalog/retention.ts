@@ -1,3 +1,4 @@
+import type { FileMaps } from './file-maps.ts'
 import { formatInUse, HISTORY_FORMAT } from './format.ts'
 import type { CatalogCommand } from './messages.ts'
 import { Pins } from './pins.ts'
@@ -22,8 +23,10 @@ export class Retention {
   readonly quota: Quota
   readonly #rows: Rows
   readonly #tree: Tree
+  readonly #maps: FileMaps
 
-  constructor(rows: Rows, tree: Tree) {
+  constructor(rows: Rows, tree: Tree, maps: FileMaps) {
+    this.#maps = maps
     this.#rows = rows
     this.#tree = tree
     this.pins = new Pins(rows.pins, tree)
@@ -46,6 +49,7 @@ export class Retention {
     switch (command.type) {
       case 'pin':
         tree.require('read', inode, by, path)
+        this.#maps.requireUnfreed(tree.inode(inode).map, path)
         this.pins.pin(inode, { member: by, untilMs: atMs + command.forMs }, { atMs, path })
         break
       case 'unpin':

@@ -160,6 +160,20 @@ export interface Snapshot {
   readonly changeId?: number
 }
 
+/** The verified copy of a map in an archive; see handlers/archive-commands.ts. */
+export interface ArchiveCopy {
+  /** The archive's name in the configuration of `node`. */
+  readonly archive: string
+  readonly node: number
+  /** The tar file, and where the file's first header starts in it. */
+  readonly bundle: string
+  readonly offset: number
+  /** The hash of the file or, in an encrypted volume, of its concatenated objects. */
+  readonly sha256: string
+  /** Set while some extents have no stores. */
+  readonly isFreed?: boolean
+}
+
 /** A part of the quota that is reserved for one member. */
 export interface Reservation {
   /** The unused part of the reservation. */
@@ -193,6 +207,9 @@ export const attributes = shape.table(shape.bytes(ATTRIBUTE_BYTES_MAX), {
   countMax: ATTRIBUTES_COUNT_MAX,
   keyCharsMax: ATTRIBUTE_NAME_CHARS_MAX,
 })
+
+export const archiveCopyFields = { archive: shape.text(32), bundle: shape.text(128), offset: number, sha256: hash }
+const archiveCopy = shape.record({ ...archiveCopyFields, node: number, isFreed: shape.optional(shape.boolean) })
 
 const volume = shape.record({
   id: text,
@@ -300,6 +317,8 @@ export class Rows {
   readonly overdue = new SortedTable<number>(number)
   /** When the catalog was dissolved, in a single row with the empty key. */
   readonly dissolved = new SortedTable<number>(number)
+  /** The copies in archives, keyed by map number. */
+  readonly archived = new SortedTable<ArchiveCopy>(archiveCopy)
 
   /** The tables in the order used by Raft snapshots. New tables must be added at the end. */
   get #all(): readonly SortedTable<any>[] {
@@ -321,6 +340,7 @@ export class Rows {
       this.overdue,
       this.dissolved,
       this.mounts.readLeases,
+      this.archived,
     ]
   }
 

@@ -19,7 +19,7 @@ const STEPS_MAX = 2 * EVALUATION_STEPS_MAX
 /** The maximum estimated size of one page of search results or directory entries. */
 export const PAGE_WEIGHT_MAX = 60_000
 /** An upper bound on the size of an entry, excluding its path. */
-const ENTRY_WEIGHT = 450
+const ENTRY_WEIGHT = 480
 
 export interface FindQuestion {
   readonly directory: number
@@ -34,6 +34,7 @@ export interface FindRuntime {
   readonly wallMs: number
   ownerOf(inode: number): PeerId
   readonly isDamaged: NamedInode['isDamaged']
+  readonly isArchived: NamedInode['isArchived']
   /** Reports whether the caller may list and enter a directory. */
   isOpen(directory: number): boolean
 }
@@ -69,6 +70,7 @@ export function findBelow(tree: Tree, { directory, above, where, after }: FindQu
       name,
       owner: around.ownerOf(number),
       isDamaged: around.isDamaged,
+      isArchived: around.isArchived,
     }
     const scope = scopeOfInode(named)
     if (isTrue(evaluate(expression, { my: scope, target: scope }, context))) {
@@ -89,7 +91,8 @@ interface Step {
   readonly isClosed: boolean
 }
 
-function* walk(
+/** Yields the entries below a directory in pre-order, after a relative path. */
+export function* walk(
   tree: Tree,
   { directory, after }: Pick<FindQuestion, 'directory' | 'after'>,
   { isOpen }: Pick<FindRuntime, 'isOpen'>,

@@ -58,6 +58,7 @@ export function policyRequestsOf(
   const actions = new Set(parts.flatMap(({ type }) => ACTIONS[type] ?? []))
   if (command.type === 'merge' && command.changes.some(({ action }) => action.type === 'remove'))
     actions.add('fs.remove')
+  if (command.type === 'archive' && command.frees) actions.add('fs.remove')
   return [...actions].map((action) => policyRequest(by, action, volume))
 }
 
@@ -75,6 +76,9 @@ const ACTIONS: Readonly<
   copy: 'fs.write',
   undelete: 'fs.write',
   merge: 'fs.write',
+  archive: 'fs.write',
+  // The policy was checked when the member listed the files to recall.
+  unarchive: undefined,
   set: 'fs.write',
   'set-attributes': 'fs.write',
   'set-access': 'fs.write',

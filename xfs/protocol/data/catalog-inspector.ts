@@ -134,6 +134,7 @@ export class CatalogInspector implements GroupInspector<Catalog> {
         yield {
           path,
           read: () => {
+            catalog.maps.requireUnfreed(inode.map, path.join('/'))
             const cipher = keyId && this.#cipherOf(id)
             const remedy = afterIndex < 0 ? '' : `; run \`roost fs merge ${volumeNameOf(id)}\` here to supply its key`
             if (keyId && !cipher) throw new RoostError('DENIED', `the volume is encrypted${remedy}`)

@@ -2,6 +2,7 @@ import { asRoostError, type VolumeGrant, type PeerId, type AbortSignalLike } fro
 import { UNKNOWN_SIGNER, type Capability } from '../capability.ts'
 import {
   receiptsIn,
+  type ArchiveEntry,
   type CatalogCommand,
   type CatalogQuery,
   type CatalogReply,
@@ -110,6 +111,23 @@ export class VolumeSession {
     return this.#withAuthorization(() =>
       this.#volume.withRecall(this.#member.id, () => this.#catalog.execute(type, request, signal)),
     )
+  }
+
+  /** Yields the entries at and below a path, with their copies in archives. */
+  async *listForArchive(
+    path: string,
+    { isFreedOnly }: { readonly isFreedOnly: boolean },
+  ): AsyncGenerator<ArchiveEntry, void, void> {
+    for (let after: string | undefined = ''; after !== undefined;) {
+      const page: ReplyOf<'archive-list'> = await this.query('archive-list', {
+        type: 'archive-list',
+        place: { path },
+        after,
+        isFreedOnly,
+      })
+      yield* page.entries
+      after = page.next
+    }
   }
 
   /** Returns a capability that lets this node access the volume's objects. */

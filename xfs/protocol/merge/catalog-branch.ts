@@ -91,6 +91,7 @@ function contentsOf({ branch, read }: CatalogBranch, { map, sizeBytes }: Inode, 
       : branch.maps.block(map, Math.floor(number / BLOCK_EXTENTS_COUNT))[number % BLOCK_EXTENTS_COUNT]
   return {
     async chunk(number) {
+      branch.maps.requireUnfreed(map, path)
       const extent = extentAt(number)
       const chunk = new Uint8Array(Math.min(OBJECT_BYTES_MAX, sizeBytes - number * OBJECT_BYTES_MAX))
       if (!extent?.hash || extent.bytes === 0) return chunk

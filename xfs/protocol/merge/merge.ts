@@ -14,7 +14,7 @@ import { Files } from './files.ts'
 import { LiveVolume, type MergeTarget } from './live-volume.ts'
 
 /** The errors that concern one path. Any other ends the merge. */
-const REFUSALS = /^(E[A-Z]+|OBJECT_\w+|STORES_UNREACHABLE|QUOTA_EXCEEDED|DENIED)$/
+const REFUSALS = /^(E[A-Z]+|OBJECT_\w+|STORES_UNREACHABLE|QUOTA_EXCEEDED|DENIED|FILE_ARCHIVED)$/
 
 export interface MergeReport {
   /** The number of entries that this run has created, changed or removed, without copies of conflicting files. */

@@ -34,7 +34,7 @@ export function ownerField({ grid }: Call, member: string): XmlFields {
 }
 
 async function entryOf(bucket: Bucket, key: string): Promise<Pick<Entry, 'owner' | 'mode'>> {
-  return key === '' ? bucket.root() : (await bucket.get(key)).file.entry
+  return key === '' ? bucket.root() : (await bucket.get(key, { isStat: true })).file.entry
 }
 
 function grantsOnlyTo(member: string, xml: string): boolean {

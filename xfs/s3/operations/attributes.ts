@@ -7,7 +7,7 @@ import { pageSizeOf } from './listing.ts'
 import type { ObjectPart } from './parts.ts'
 
 export async function getObjectAttributes(call: Call): Promise<Reply> {
-  const object = await (await Bucket.open(call)).get(call.key)
+  const object = await (await Bucket.open(call)).get(call.key, { isStat: true })
   const { checksum } = object.details
   const parts = object.parts()
   const all: XmlFields = {

@@ -70,9 +70,9 @@ export class Bucket {
     this.#call = call
   }
 
-  /** Opens a key. Throws `ENOENT` if it does not exist. */
-  async get(key: string): Promise<S3Object> {
-    const reply = await this.volume.query('file', { type: 'open-key', key })
+  /** Opens a key. Throws `ENOENT` if it does not exist. With `isStat`, its contents may be in an archive. */
+  async get(key: string, { isStat = false } = {}): Promise<S3Object> {
+    const reply = await this.volume.query('file', { type: 'open-key', key, ...(isStat && { isStat }) })
     const { entry, note } = reply
     const details = withModificationTime(note && parseDetails(this.decode(note.details ?? '')), entry.modifiedMs)
     return {
@@ -88,7 +88,7 @@ export class Bucket {
   }
 
   async find(key: string): Promise<S3Object | undefined> {
-    return this.get(key).catch((thrown: unknown) => {
+    return this.get(key, { isStat: true }).catch((thrown: unknown) => {
       if (asRoostError(thrown).code === 'ENOENT') return undefined
       throw thrown
     })

@@ -22,7 +22,7 @@ let prefetchingCount = 0
 /** Implements GetObject and HeadObject. */
 export async function getObject(call: Call): Promise<Reply> {
   const header: HeaderOf = (name) => call.headers.get(name)
-  const object = await (await Bucket.open(call)).get(call.key)
+  const object = await (await Bucket.open(call)).get(call.key, { isStat: call.method === 'HEAD' })
   const { etag, file, details } = object
   const { sizeBytes } = file.entry
   const described = {
@@ -78,7 +78,7 @@ function selectPart(
 
 /** Reports that an object has no tags. The AWS CLI asks before it copies a large object. */
 export async function getObjectTagging(call: Call): Promise<Reply> {
-  await (await Bucket.open(call)).get(call.key)
+  await (await Bucket.open(call)).get(call.key, { isStat: true })
   return { xml: ['Tagging', { TagSet: {} }] }
 }
 

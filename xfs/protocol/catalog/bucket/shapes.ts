@@ -93,6 +93,8 @@ export const bucketQueries = {
     by: shape.peerId,
     key,
     part: shape.optional(shape.record({ upload: number, number: partNumber })),
+    /** Set if the contents will not be read, so that they may be in an archive. */
+    isStat: shape.optional(shape.boolean),
   }),
   /** Fails if a `put-key` of this size would fail now. */
   'key-writable': shape.record({ by: shape.peerId, key, sizeBytes: number }),

@@ -66,6 +66,7 @@ export function amendFile(
   const before = number === undefined ? undefined : state.tree.inode(number)
   if (before?.type !== 'directory' && (before?.version ?? 0) !== ifVersion) throw posixError('ESTALE', path)
   const target = requireWritable(state, place, by, sizeBytes)
+  if (keptBytes > 0) state.maps.requireUnfreed(before?.map, path)
   if (handle !== undefined) state.locks.require(lockHolderOf(state, { inode: number ?? 0, handle }, by, peer), groupMs)
   if (draft !== undefined) requireStaged(state, draft, by)
   const last = { pieces, extents: verifyIndexedExtents(state, pieces, located) }
@@ -100,6 +101,7 @@ export function copyFile(
   const { type, map, sizeBytes, mode, note } = tree.inode(source.inode)
   if (type === 'directory') throw posixError('EISDIR', source.path)
   tree.require('read', source.inode, by, source.path)
+  state.maps.requireUnfreed(map, source.path)
   const target = requireWritable(state, to, by, sizeBytes)
   if (tree === state.tree && target.inode === source.inode)
     throw posixError('EINVAL', source.path, 'source and destination are the same file')
@@ -118,6 +120,7 @@ export function truncateFile(
   const { type, map } = state.tree.inode(number)
   if (type === 'directory') throw posixError('EISDIR', path)
   requireChangeable(state, { inode: number, path }, sizeBytes, by)
+  if (sizeBytes > 0) state.maps.requireUnfreed(map, path)
   // Truncate a copy of the map, so that open readers can finish reading the old version.
   if (map !== undefined) {
     state.maps.copy(map, index)

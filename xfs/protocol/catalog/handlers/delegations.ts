@@ -19,6 +19,7 @@ const RECALL_PAUSE_MS = 1_000
 /** The requests that depend on inodes that they do not name. */
 const VOLUME_WIDE: ReadonlySet<string> = new Set([
   'find',
+  'archive-list',
   'subtree',
   'keys',
   'make-snapshot',

@@ -106,6 +106,7 @@ function buildMap(
   const original = tree.inode(inode)
   if (original.version !== source.version || original.sizeBytes !== sizeBytes) throw posixError('ESTALE', path)
   if (original.map === undefined || sizeBytes === 0) return undefined
+  state.maps.requireUnfreed(original.map, path)
   state.maps.copy(original.map, index)
   return index
 }

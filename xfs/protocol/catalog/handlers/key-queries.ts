@@ -30,7 +30,7 @@ export function answerKeyQuery(
     case 'keys':
       return listKeys(state, query, by)
     case 'open-key':
-      return query.part ? openPart(state, { key: query.key, ...query.part }, by) : openKey(state, query.key, by)
+      return query.part ? openPart(state, { key: query.key, ...query.part }, by) : openKey(state, query, by)
     case 'key-writable':
       requireKeyWritable(state, query, by)
       return { type: 'done' }
@@ -46,13 +46,14 @@ export function answerKeyQuery(
   }
 }
 
-function openKey(state: CatalogState, key: string, by: number): CatalogReply {
+function openKey(state: CatalogState, { key, isStat }: QueryOf<'open-key'>, by: number): CatalogReply {
   const found = findPath(state, key, by)
   if (!found) throw posixError('ENOENT', key)
   const { tree, inode } = found
   const { type, map, note } = tree.inode(inode)
   if (wantsDirectory(key) ? !isDirectoryKey(tree, inode) : type !== 'file') throw posixError('ENOENT', key)
   tree.require('read', inode, by, key)
+  if (!isStat) state.maps.requireUnfreed(map, key)
   const entry = summarizeInode(state, inode, tree)
   return withDamage(state, tree, { type: 'file', entry, ...(note && { note }), ...openMap(state, map) })
 }

@@ -95,7 +95,10 @@ function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): Vi
       const isSearchable = tree.may('enter', inode, by)
       const hasContents = aspect.hasContents === true && isSearchable
       const isIncluded = (child: number): boolean =>
-        hasContents && tree.inode(child).sizeBytes <= LISTED_BYTES_MAX && tree.may('read', child, by)
+        hasContents &&
+        tree.inode(child).sizeBytes <= LISTED_BYTES_MAX &&
+        tree.may('read', child, by) &&
+        !state.maps.isFreed(tree.inode(child).map)
       const { items, isWhole } = pageOf(tree, found, aspect.after, (name, child) => ({
         name,
         stat: statOf(viewer, child, isSearchable),
@@ -104,12 +107,12 @@ function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): Vi
       return { page: { entries: items, isWhole, parent, ...(hasContents && { isSearchable }) } }
     }
     case 'open': {
-      const { name, isRead, isWrite } = aspect
+      const { name, isRead, isWrite, keepsContents = isRead } = aspect
       if (name && tree.entry(name.at ?? ROOT, name.path) !== inode) throw posixError('ESTALE', name.path)
       if (isWrite) requireReplaceable(state, { place: { at: inode, path: '' }, sizeBytes: 0 }, by)
-      if (!isRead) return {}
-      tree.require('read', inode, by, path)
-      return contentsOf(viewer, inode)
+      if (isRead) tree.require('read', inode, by, path)
+      if (keepsContents) state.maps.requireUnfreed(tree.inode(inode).map, name?.path ?? '')
+      return isRead ? contentsOf(viewer, inode) : {}
     }
     case 'conflict': {
       tree.require('read', inode, by, path)

@@ -71,6 +71,7 @@ function findEntries(
       wallMs: state.host.runtime.wallMs,
       ownerOf: (inode) => state.ownerId(tree.inode(inode).owner),
       isDamaged: (inode) => findDamage(state, inode) !== undefined,
+      isArchived: ({ map }) => state.maps.isFreed(map),
       isOpen: (inode) => (['read', 'enter'] as const).every((right) => tree.may(right, inode, by)),
     },
   )
@@ -84,6 +85,7 @@ function findEntries(
 function openFile(state: CatalogState, tree: Tree, { inode, path }: ExistingPath): CatalogReply {
   const { type, map } = tree.inode(inode)
   if (type === 'directory') throw posixError('EISDIR', path)
+  state.maps.requireUnfreed(map, path)
   const first = locateExtents(state, map === undefined ? [] : state.maps.block(map, 0))
   // The map of a file that was truncated to zero has no blocks, so there are none to fetch later.
   const more = map !== undefined && state.maps.exists(map) && { map: { map, key: state.deriveKey(map) } }
@@ -94,11 +96,20 @@ export function readBlock(
   state: CatalogState,
   { map, key, block }: Extract<CatalogQuery, { type: 'block' }>,
 ): CatalogReply {
+  requireReadableMap(state, { map, key })
+  state.maps.requireUnfreed(map, '')
+  return { type: 'block', ...locateExtents(state, state.maps.block(map, block)) }
+}
+
+/** Throws unless a map still exists, and the key is the one that its readers get. */
+export function requireReadableMap(
+  state: CatalogState,
+  { map, key }: { readonly map: number; readonly key: Uint8Array },
+): void {
   if (key.join() !== state.deriveKey(map).join())
     throw posixError('EACCES', `map ${map}`, 'invalid key for this file map')
   if (!state.maps.exists(map))
     throw posixError('ESTALE', `map ${map}`, 'this version of the file has expired; open the file again')
-  return { type: 'block', ...locateExtents(state, state.maps.block(map, block)) }
 }
 
 /** Lists the locks on a file. Files in snapshots are immutable and have none. */
@@ -138,11 +149,19 @@ export function issueCapability(
   holder: PeerId,
 ): CatalogReply {
   const { runtime, members } = state.host
-  // Catalog replicas repair files on their own authority, not on behalf of a member.
-  if (by !== holder || !members(id).includes(holder)) state.requireAllowed(`fs.${right}`, by, holder)
+  // Catalog replicas repair files, and archives recall them, on their own authority, not on behalf of a member.
+  const isOwnWork = by === holder && (members(id).includes(holder) || (right === 'write' && hasFreed(state, holder)))
+  if (!isOwnWork) state.requireAllowed(`fs.${right}`, by, holder)
   const untilMs = Math.floor(runtime.wallMs + CAPABILITY_MS)
   return {
     type: 'permit',
     capability: signCapability({ volume: id, right, holder, untilMs, ...(epoch && { epoch }) }, runtime),
   }
+}
+
+/** Reports whether a node has the only copy of some map in one of its archives. */
+function hasFreed({ rows, peers }: CatalogState, node: PeerId): boolean {
+  const number = peers.find(node)
+  for (const [, copy] of rows.archived.entriesFrom('')) if (copy.isFreed && copy.node === number) return true
+  return false
 }

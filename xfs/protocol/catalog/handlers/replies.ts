@@ -23,7 +23,7 @@ export function entryReplyWithDeadlines(state: CatalogState, resolved: ExistingP
 
 export function describeInode(state: CatalogState, number: number, tree: Tree): Entry {
   const {
-    map: _map,
+    map,
     generation: _generation,
     parent: _parent,
     note: _note,
@@ -34,8 +34,10 @@ export function describeInode(state: CatalogState, number: number, tree: Tree): 
     defaults,
     ...inode
   } = tree.inode(number)
+  const copy = state.maps.copyOf(map)
   return {
     ...inode,
+    ...(copy && { archived: copy.isFreed ? 'freed' : 'copied' }),
     inode: number,
     owner: state.ownerId(owner),
     ...(members && { members: describeRights(state, members) }),

@@ -91,7 +91,7 @@ export class CatalogState {
   readonly tree = new Tree(this.rows)
   readonly maps = new FileMaps(this.rows)
   readonly snapshots = new Snapshots(this.rows)
-  readonly retention = new Retention(this.rows, this.tree)
+  readonly retention = new Retention(this.rows, this.tree, this.maps)
   readonly changedMaps = new ChangedMaps(this.rows, this.maps)
   readonly changes = new ChangeLog(this.rows, this.tree)
   readonly trash: Trash = new Trash(this)

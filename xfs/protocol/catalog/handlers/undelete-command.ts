@@ -159,7 +159,7 @@ class Restoration {
     const [state, by, { to, atMs }] = [this.#state, this.#by, this.#command]
     const number = createInode(state, directory, name, inode, atMs)
     const serial = state.nextSerial(0)
-    if (inode.map !== undefined) state.maps.copy(inode.map, serial)
+    if (inode.map !== undefined) state.maps.copyWithArchive(inode.map, serial)
     // This also undoes what the inode has inherited from its directory.
     state.tree.setInode(number, {
       ...inode,

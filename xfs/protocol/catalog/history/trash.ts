@@ -87,7 +87,7 @@ export class Trash {
     const { map, linksCount } = inode
     const isShared =
       map !== undefined && (linksCount > 1 || findReferringSnapshot(rows.snapshots, map, '') !== undefined)
-    if (isShared) maps.copy(map, id)
+    if (isShared) maps.copyWithArchive(map, id)
     const groupMs = Math.floor(this.#state.atMs)
     const kept = isShared ? { ...inode, map: id } : inode
     const lineage = formatInUse(volume) >= LINEAGE_FORMAT && { directory: entry.directory, ...cause }
