@@ -6,7 +6,7 @@ export const plugin: Plugin = {
   version: '1',
   needs: [],
   provides: ['files', 'roost.volume-status', 'roost.file-tables', 'roost.volume-owners'],
-  settings: ['disks', 'empty-catalogs', 'http', 'port', 'store'],
+  settings: ['archives', 'disks', 'empty-catalogs', 'http', 'port', 'store'],
   data: {
     // An unfinished transfer would be repeated over newer files. A restored node starts with the disks that it finds.
     isSkipped: (name) => ['transfers', 'disks', 'store/incoming', 'store/damaged'].includes(name),

@@ -94,6 +94,15 @@ export interface BorrowedVolume {
   storesOf(path: string): Promise<ReadonlyMap<PeerId, number>>
   /** Copies the data at `path` to `node`, as far as the volume allows extra replicas. */
   bring(path: string, node: PeerId): Promise<void>
+  /** Asks for the files at and below `path` that are only in an archive, and does not wait. Call it again for news. */
+  recall?(path: string): Promise<RecallProgress>
+}
+
+export interface RecallProgress {
+  /** The number of files that are not back yet. */
+  readonly filesCount: number
+  /** Why the recall is not advancing, if that is known. */
+  readonly problem?: string | undefined
 }
 
 /** A snapshot of a file, taken when it was opened. */

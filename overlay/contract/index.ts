@@ -31,6 +31,7 @@ export type {
   MountRequest,
   PublishedFile,
   Publishing,
+  RecallProgress,
   SentFile,
   ServerAccess,
 } from './files.ts'

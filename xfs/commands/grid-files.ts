@@ -29,7 +29,8 @@ const PROBED_COUNT = 8
 const NEW_MODE = 0o644
 /** How long one request of a watch waits for a change, and the pause after one that found the grid unreachable. */
 const WATCH = { waitMs: 10_000, retryMs: 1_000 } as const
-const OUTAGES: ReadonlySet<ErrorCode> = new Set([
+/** The errors that a request gets while a daemon restarts or a volume is away. */
+export const OUTAGES: ReadonlySet<ErrorCode> = new Set([
   'DAEMON_UNREACHABLE',
   'CONNECTION_LOST',
   'PEER_UNREACHABLE',

@@ -4,6 +4,7 @@ import { createRouter, describeRoutes, routeTable, rulesOf } from '../../lib/htt
 import type { RouteBindings, Routes, RouteTable } from '../../overlay/contract/index.ts'
 import type { RouteAudit } from '../../overlay/index.ts'
 import { OBJECT_ROUTES } from '../transport/index.ts'
+import { routes as archive, type archiveRoutes } from './archives/index.ts'
 import { routes as catalog } from './catalog-routes.ts'
 import { routes as group, type groupRoutes } from './group-routes.ts'
 import { routes as history, type historyRoutes } from './history-routes.ts'
@@ -23,6 +24,7 @@ import { routes as maintenance, type maintenanceRoutes } from './maintenance-rou
 
 /** The type of all file routes, for the typed client: `hc<FileApp>('http://roost/xfs', { fetch })`. */
 export type FileApp = ReturnType<
+  | typeof archiveRoutes
   | typeof fileRoutes
   | typeof groupRoutes
   | typeof historyRoutes
@@ -42,6 +44,7 @@ const CHANGE_AUDIT: RouteAudit = { action: 'fs.request', when: 'command' }
 
 const groups = [
   contentRoutes,
+  archive,
   catalog,
   group,
   history,

@@ -6,6 +6,7 @@ import type {
   GridFiles,
   Host,
   Publishing,
+  RecallProgress,
   SentFile,
 } from '../../overlay/contract/index.ts'
 import { asRoostError, type PeerId } from '../../overlay/index.ts'
@@ -18,6 +19,7 @@ import {
   type FileWriter,
   type Volumes,
 } from '../protocol/index.ts'
+import type { RemoteArchives } from './archives/index.ts'
 import { makeDirectories, publish } from './publication.ts'
 import { connectToServer, writeLocalFile } from './transfers/index.ts'
 
@@ -28,6 +30,7 @@ export interface GrantedVolumeDependencies {
   readonly writer: FileWriter
   readonly handles: FileHandles
   readonly copies: Copies
+  readonly archives: RemoteArchives
 }
 
 /** Creates the file service that other plugins use. */
@@ -136,6 +139,13 @@ class GrantedVolume implements BorrowedVolume {
           node,
           copiesCount + spareCount,
         )
+  }
+
+  async recall(path: string): Promise<RecallProgress> {
+    const { filesCount, transfers, errors } = await this.#dependencies.archives.recall(this.#volume, path, {
+      isRepeated: true,
+    })
+    return { filesCount, problem: (errors[0] ?? transfers.find(({ error }) => error)?.error)?.message }
   }
 
   /** Returns the path of the largest file on the first page of a directory listing. */

@@ -14,6 +14,7 @@ export type {
   VolumeReport,
   Writable,
 } from './schemas.ts'
+export type { Recalls } from './archives/index.ts'
 export type { FileEvents, TrashPage } from './history-routes.ts'
 export type { MergeOutcome } from './merge-routes.ts'
 export type { SnapshotList } from './snapshot-routes.ts'

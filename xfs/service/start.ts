@@ -39,6 +39,7 @@ import { volumeCipher } from '../encryption/index.ts'
 import { objectHash } from '../store/index.ts'
 import { startTransport } from '../transport/index.ts'
 import { asRoutes } from './app.ts'
+import { archiveRoutes, Archives, readArchives, RemoteArchives } from './archives/index.ts'
 import { BranchFiles } from './branch-files.ts'
 import { checkDisks, openDisks } from './disks.ts'
 import { gridFiles } from './granted-volume.ts'
@@ -73,6 +74,7 @@ const COPIES_ADVISED = 3
 
 /** Starts the file plugin by connecting the protocols in `xfs/protocol` to the local disk and the daemon's network. */
 export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
+  const configured = readArchives(pluginHost)
   const stopping = new AbortController()
   const host = { ...dataHost(pluginHost, stopping.signal), createCatalogElsewhere: catalogCreatorOf(pluginHost) }
   pluginHost.policy.declare(FILES_POLICY_SCHEMA)
@@ -163,7 +165,9 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const stopFollowing = followHandovers(pluginHost, volumes)
   const maintenance = new VolumeMaintenance({ host, volumes, copies, stores })
   const scrubbing = new Scrubbing({ host: pluginHost, store, collector })
-  const transfers = await Transfers.open({ host: pluginHost, files }, join(pluginHost.dataDir, 'transfers'))
+  const archives = new Archives({ ...fileAccess, host: pluginHost, stores }, configured)
+  const remote = new RemoteArchives(pluginHost)
+  const transfers = await Transfers.open({ host: pluginHost, files, archives }, join(pluginHost.dataDir, 'transfers'))
   const members = new Members(pluginHost.trust, pluginHost.runtime)
   const mounts = await serveMounts({ ...fileAccess, stores, members }, pluginHost.dataDir)
   const s3 = await lazyGateway(pluginHost, {
@@ -174,7 +178,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   return {
     services: {
       files: {
-        ...gridFiles({ ...fileAccess, handles, copies }),
+        ...gridFiles({ ...fileAccess, handles, copies, archives: remote }),
         mounts: grantedMounts(
           pluginHost.dataDir,
           () => pluginHost.nodes.get(pluginHost.runtime.self)?.name ?? pluginHost.runtime.self,
@@ -201,6 +205,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         mergeRoutes({ merges, offline, members }),
         spaceRoutes(spaces),
         transferRoutes({ transfers, members, files }),
+        archiveRoutes({ self: host.self, archives, remote, transfers, members, files }),
         treeRoutes({ files, members }),
         nameRoutes({ files, temporaryUrls, members }),
         s3Routes(s3),

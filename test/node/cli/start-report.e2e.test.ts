@@ -6,7 +6,7 @@ import { Machine, type Outcome } from '../../support/machine.ts'
 
 const MISSPELLED = 'ignoring unknown setting plugins.aem.leese; did you mean lease?'
 const UNKNOWN =
-  'ignoring unknown setting plugins.xfs.capacity; known settings: disks, empty-catalogs, http, port, store'
+  'ignoring unknown setting plugins.xfs.capacity; known settings: archives, disks, empty-catalogs, http, port, store'
 const JOB_RIGHTS = "other members' jobs run "
 
 const [first, second] = [new Machine(), new Machine()]

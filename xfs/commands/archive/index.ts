@@ -1,2 +1,5 @@
 export { exportArchive, streamArchive } from './export.ts'
 export { importArchive } from './import.ts'
+export { paddingOf, type TarHeader } from './tar-format.ts'
+export { readTar } from './tar-reader.ts'
+export { encodeHeader, END_OF_ARCHIVE } from './tar-writer.ts'

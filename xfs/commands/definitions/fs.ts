@@ -7,7 +7,7 @@ import { registerChanging } from './changing.ts'
 import { registerCopying, registerMirroring } from './copying.ts'
 import { addExamples } from './examples.ts'
 import { registerReading } from './reading.ts'
-import { registerLocking, registerRetention } from './retention.ts'
+import { registerArchiving, registerLocking, registerRetention } from './retention.ts'
 import { registerS3 } from './s3.ts'
 import { registerVolumes, registerSnapshots } from './volumes.ts'
 import { withStaleOption } from './stale.ts'
@@ -29,6 +29,7 @@ export const commands: CommandModule = {
       registerSnapshots(fs, context)
       registerLocking(fs.commandsGroup('Locks and retention:'), context)
       registerRetention(fs, context)
+      registerArchiving(fs, context)
       registerS3(fs.commandsGroup('Use volumes from other programs:'), context)
     })
     addExamples(fs)

@@ -1,5 +1,6 @@
 import { Option, type Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { ArchiveOptions } from '../archive-storage.ts'
 import { volumeName } from '../grid-path.ts'
 import type { LockCommandOptions } from '../lock.ts'
 import type { PurgeOptions, UndeleteOptions } from '../undelete.ts'
@@ -19,6 +20,25 @@ export function registerLocking(fs: Command, context: CommandContext): void {
     .description('list the locks on a file')
     .argument('<path>', PATH)
     .action(async (path: string) => (await import('../lock.ts')).listLocks(context, path))
+}
+
+export function registerArchiving(fs: Command, context: CommandContext): void {
+  fs.command('archive')
+    .description('copy files and directories to tape or cold storage, and verify the copies')
+    .argument('<paths...>', PATH)
+    .option('--to <archive>', "NAME or MACHINE:NAME from a machine's configuration (default: this machine's only one)")
+    .option('--free', "then free the files' space; they stay listed, but must be recalled before they can be read")
+    .option('-d, --detach', 'start it and return')
+    .action(async (paths: string[], options: ArchiveOptions) =>
+      (await import('../archive-storage.ts')).archive(context, paths, options),
+    )
+  fs.command('recall')
+    .description('bring archived files back to the grid')
+    .argument('<paths...>', PATH)
+    .option('-d, --detach', 'start it and return')
+    .action(async (paths: string[], options: { detach?: true }) =>
+      (await import('../archive-storage.ts')).recall(context, paths, options),
+    )
 }
 
 export function registerRetention(fs: Command, context: CommandContext): void {

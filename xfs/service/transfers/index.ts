@@ -1,5 +1,5 @@
 export { connectToServer, writeLocalFile } from './file-server.ts'
 export type { TransferLocation } from './location.ts'
 export { routes, transferRoutes } from './routes.ts'
-export type { NewTransfer, TransferReport } from './schemas.ts'
+export { transferSchema, wantedSchema, type NewTransfer, type TransferRecord, type TransferReport } from './schemas.ts'
 export { Transfers } from './transfers.ts'

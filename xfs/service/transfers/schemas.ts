@@ -39,6 +39,12 @@ export const transferSchema = z
     isMove: z.boolean().optional(),
     isArchive: z.boolean().optional(),
     isForced: z.boolean().optional(),
+    task: z
+      .enum(['archive', 'recall'])
+      .optional()
+      .openapi({ description: 'Set for a transfer to or from an archive, whose URL is `archive:NAME`.' }),
+    frees: z.boolean().optional().openapi({ description: 'Whether archived files are freed.' }),
+    freedCount: count.optional().openapi({ description: 'The files freed so far.' }),
     state: z.enum(['waiting', 'running', 'done', 'failed', 'cancelled']),
     createdMs: count,
     startedMs: count.optional(),
@@ -62,12 +68,17 @@ export const transferParamsSchema = z.object({
   transfer: text.min(1).max(32).openapi({ description: 'A transfer id or a unique prefix of one.' }),
 })
 
+/** A file to recall: its map, and that map's key in base64. */
+export const wantedSchema = z.object({ map: count, key: z.base64().length(44), sizeBytes: count })
+
 /** A stored transfer. `isPlaced` means that `to` has been resolved to the final destination path. */
 export const recordSchema = transferSchema.extend({
   member: text,
   isPlaced: z.boolean(),
   /** Whether the last component of `to` was taken from the source rather than given by the user. */
   isNameDerived: z.boolean().optional(),
+  /** The files of a recall, until it is done. */
+  wanted: z.array(wantedSchema).optional(),
 })
 
 export type NewTransfer = z.infer<typeof newTransferSchema>

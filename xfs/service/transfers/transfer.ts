@@ -11,6 +11,9 @@ import type { TransferRecord, TransferReport } from './schemas.ts'
 /** The maximum number of attempts for a transfer that loses a host or store partway. The delay doubles each time. */
 const TRIES_COUNT_MAX = 6
 const FIRST_WAIT_MS = 1_000
+const LAST_WAIT_MS = 60_000
+/** A transfer to or from an archive waits about a day for its volume, because nobody watches it for hours. */
+const TASK_TRIES_COUNT_MAX = 1_440
 /** How long daemon shutdown waits for a transfer to stop. */
 const SUSPEND_MS = 2_000
 
@@ -18,6 +21,8 @@ export interface TransferDependencies {
   readonly host: Pick<Host, 'runtime' | 'log'>
   readonly files: Files
   readonly history: History
+  /** Makes one attempt at a transfer to or from an archive. */
+  readonly archives: { attempt(record: TransferRecord, signal: AbortSignal): Promise<void> }
 }
 
 /** The lifecycle of one transfer. */
@@ -38,8 +43,18 @@ export class Transfer {
     return guest === undefined || (member === guest && 'volume' in from && 'volume' in to)
   }
 
+  get record(): Readonly<TransferRecord> {
+    return this.#record
+  }
+
   get report(): TransferReport {
-    const { member: _member, isPlaced: _isPlaced, isNameDerived: _isNameDerived, ...report } = this.#record
+    const {
+      member: _member,
+      isPlaced: _isPlaced,
+      isNameDerived: _isNameDerived,
+      wanted: _wanted,
+      ...report
+    } = this.#record
     return { ...report, from: redact(report.from), to: redact(report.to) }
   }
 
@@ -91,20 +106,24 @@ export class Transfer {
         return await this.#attempt()
       } catch (thrown) {
         const error = asRoostError(thrown)
-        const hadBegun = this.#record.bytes > 0 || this.#record.again !== undefined
-        if (signal.aborted || !hadBegun || !isTransient(error) || triesCount === TRIES_COUNT_MAX) throw thrown
+        const { task, bytes, again } = this.#record
+        const hadBegun = task !== undefined || bytes > 0 || again !== undefined
+        const isLast =
+          triesCount >= (task && error.code !== 'VOLUME_NOT_FOUND' ? TASK_TRIES_COUNT_MAX : TRIES_COUNT_MAX)
+        if (signal.aborted || !hadBegun || !isTransient(error) || isLast) throw thrown
         this.#record.again = error.message
-        await sleep(FIRST_WAIT_MS * 2 ** (triesCount - 1), undefined, { signal })
+        await sleep(Math.min(LAST_WAIT_MS, FIRST_WAIT_MS * 2 ** (triesCount - 1)), undefined, { signal })
       }
   }
 
   async #attempt(): Promise<void> {
     const record = this.#record
-    const { files, history } = this.#dependencies
+    const { files, history, archives } = this.#dependencies
     Object.assign(record, { bytes: 0, filesCount: 0, sizeBytes: undefined, passed: undefined })
     record.beginningsCount++
     record.startedMs ??= this.#nowMs
     await history.save(record)
+    if (record.task) return archives.attempt(record, this.#ending.signal)
     const progress: Progress = {
       size: (bytes) => (record.sizeBytes = bytes),
       bytes: (count) => (record.bytes += count),
@@ -124,6 +143,7 @@ export class Transfer {
     // Remove passwords from the stored record.
     const locations = { from: redact(record.from), to: redact(record.to) }
     Object.assign(record, { ...locations, state, endedMs: this.#nowMs, ...(error && { error: error.toJSON() }) })
+    if (state !== 'failed') delete record.wanted
     await this.#dependencies.history.save(record)
   }
 

@@ -5,8 +5,11 @@ import { requireMovable, schemeOf } from './location.ts'
 import type { NewTransfer, TransferRecord, TransferReport } from './schemas.ts'
 import { Transfer, type TransferDependencies } from './transfer.ts'
 
-/** The maximum number of concurrent transfers. Each uses a few MiB of memory, whatever its size. */
-const RUNNING_COUNT_MAX = 4
+/**
+ * The maximum number of concurrent transfers of each kind, so that none waits hours for another kind. Each uses a few
+ * MiB of memory, whatever its size. Two runs of `archive` could copy the same files.
+ */
+const RUNNING_COUNT_MAX = { copy: 4, archive: 1, recall: 4 } as const
 /** The maximum number of transfers remembered. The oldest finished one is evicted first. */
 const KNOWN_COUNT_MAX = 1_000
 
@@ -15,7 +18,7 @@ export class Transfers {
   readonly #dependencies: TransferDependencies
   /** All transfers by id, oldest first. */
   readonly #known = new Map<string, Transfer>()
-  #runningCount = 0
+  readonly #runningCounts = { copy: 0, archive: 0, recall: 0 }
   #isStopped = false
 
   private constructor(dependencies: TransferDependencies) {
@@ -45,17 +48,20 @@ export class Transfers {
         hint: `use POST /xfs/volumes/${to.volume}/changes, which copies without moving data`,
       })
     if (isMove) requireMovable(from, to)
+    const options = { ...(isMove && { isMove }), ...(isArchive && { isArchive }), ...(isForced && { isForced }) }
+    return this.queue({ member, from, to, isRecursive, ...options })
+  }
+
+  /** Queues a transfer that the caller has checked. */
+  async queue(
+    request: Pick<TransferRecord, 'member' | 'from' | 'to'> & Partial<TransferRecord>,
+  ): Promise<TransferReport> {
     const { history, host } = this.#dependencies
     if (this.#known.size >= KNOWN_COUNT_MAX) await this.#forgetOne()
     const record: TransferRecord = {
       id: randomBytes(4).toString('hex'),
-      member,
-      from,
-      to,
-      isRecursive,
-      ...(isMove && { isMove }),
-      ...(isArchive && { isArchive }),
-      ...(isForced && { isForced }),
+      isRecursive: true,
+      ...request,
       isPlaced: false,
       state: 'waiting',
       createdMs: Math.floor(host.runtime.wallMs),
@@ -67,6 +73,11 @@ export class Transfers {
     const transfer = this.#add(record)
     this.#runNext()
     return transfer.report
+  }
+
+  /** Returns the records of all transfers, oldest first. */
+  records(): Readonly<TransferRecord>[] {
+    return Array.from(this.#known.values(), ({ record }) => record)
   }
 
   /** Lists the transfers. With `guest`, this method and the next two see only that member's transfers between volumes. */
@@ -99,10 +110,12 @@ export class Transfers {
 
   #runNext(): void {
     if (this.#isStopped) return
-    for (const transfer of this.#inState('waiting').slice(0, RUNNING_COUNT_MAX - this.#runningCount)) {
-      this.#runningCount++
+    for (const transfer of this.#inState('waiting')) {
+      const kind = transfer.record.task ?? 'copy'
+      if (this.#runningCounts[kind] === RUNNING_COUNT_MAX[kind]) continue
+      this.#runningCounts[kind]++
       void transfer.run().finally(() => {
-        this.#runningCount--
+        this.#runningCounts[kind]--
         this.#runNext()
       })
     }

@@ -1,0 +1,202 @@
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { ARCHIVED_COUNT_MAX, OBJECT_BYTES_MAX, posixError, type ArchiveEntry } from '../../protocol/index.ts'
+import { readObjects } from './bundle-reader.ts'
+import { BundleWriter, type Placed } from './bundle-writer.ts'
+import type { Run } from './run.ts'
+
+/** The maximum number of files in a bundle, and of earlier copies that wait to be checked. */
+const FILES_COUNT_MAX = 10_000
+
+type File = ArchiveEntry & Required<Pick<ArchiveEntry, 'contents'>>
+type CopiedFile = File & Required<Pick<ArchiveEntry, 'copy'>>
+type Stored = Placed & { readonly file: File; readonly bundle: string }
+
+/**
+ * Copies a tree to an archive. The catalog hears of a copy, and frees a file, only after this run has read that copy
+ * back from the archive. A second run copies only what has changed.
+ */
+export class Archiving {
+  readonly #run: Run
+  readonly #path: string
+  readonly #frees: boolean
+  #writer: BundleWriter | undefined
+  /** The files in the bundle that is being written, by map. */
+  readonly #bundled = new Map<number, Placed & { readonly file: File }>()
+  /** The maps that were met, so that a file with several names is handled once. */
+  readonly #seen = new Set<number>()
+  readonly #unchecked: CopiedFile[] = []
+  readonly #freed: Stored[] = []
+  #hasStored = false
+
+  constructor(run: Run, path: string, frees: boolean) {
+    this.#run = run
+    this.#path = path
+    this.#frees = frees
+  }
+
+  async run(): Promise<void> {
+    try {
+      for await (const entry of this.#run.volume.listForArchive(this.#path, { isFreedOnly: false })) {
+        this.#run.signal.throwIfAborted()
+        await this.#take(entry)
+        if (this.#unchecked.length === FILES_COUNT_MAX) await this.#checkEarlierCopies()
+        if (this.#freed.length === ARCHIVED_COUNT_MAX) await this.#freeAgain()
+      }
+      await this.#checkEarlierCopies()
+      await this.#freeAgain()
+      // Directories, links and empty files cannot be recorded, so they go along only with new data.
+      if (this.#bundled.size > 0 || this.#hasStored) await this.#storeBundle()
+    } finally {
+      await this.#writer?.close()
+    }
+  }
+
+  async #take(entry: ArchiveEntry): Promise<void> {
+    const { failures, self, archive } = this.#run
+    const { path, contents, copy } = entry
+    if (entry.isClosed) return failures.add(path, posixError('EACCES', path))
+    if (!contents) return (await this.#openBundle()).addEmpty(entry)
+    if (!entry.isOwned) return failures.add(path, posixError('EPERM', path))
+    const first = this.#bundled.get(contents.map)
+    if (first) return this.#writer?.addHardLink(entry, first.file.path)
+    if (this.#seen.has(contents.map)) return
+    this.#seen.add(contents.map)
+    const file = { ...entry, contents }
+    if (!copy) return this.#copy(file)
+    const isHere = copy.node === self && copy.archive === archive.name
+    if (!isHere || (this.#frees && !copy.isFreed)) this.#unchecked.push({ ...file, copy })
+    else if (this.#frees) this.#freed.push({ ...copy, file })
+  }
+
+  async #copy(file: File): Promise<void> {
+    const { archive, site, volume, reader, done, failures, signal } = this.#run
+    const { path, contents, sizeBytes } = file
+    const isFull = (this.#writer?.sizeBytes ?? 0) + sizeBytes > archive.bundleBytes
+    if (this.#bundled.size >= (isFull ? 1 : FILES_COUNT_MAX)) await this.#storeBundle()
+    const writer = await this.#openBundle()
+    try {
+      if (sizeBytes > OBJECT_BYTES_MAX) await site.requireRoom(sizeBytes)
+      const placed = await writer.addFile(file, {
+        chunks: volume.chunksOf({ ...contents, sizeBytes }),
+        fetch: (chunk) => reader.get(volume, { ...chunk, path }, signal),
+      })
+      this.#bundled.set(contents.map, { ...placed, file })
+      done.bytes += sizeBytes
+    } catch (thrown) {
+      const { code, message, hint } = asRoostError(thrown)
+      const isOfFile = ['OBJECT_CORRUPT', 'ESTALE', 'TRANSFER_FAILED'].includes(code)
+      failures.add(path, isOfFile ? new RoostError('TRANSFER_FAILED', `${path}: ${message}`, { hint }) : thrown)
+    }
+  }
+
+  async #openBundle(): Promise<BundleWriter> {
+    const { site, volume, isEncrypted } = this.#run
+    this.#writer ??= await BundleWriter.create(site.outgoing, { name: volume.name, isEncrypted })
+    return this.#writer
+  }
+
+  async #storeBundle(): Promise<void> {
+    const { site, done, signal } = this.#run
+    if (!this.#writer) return
+    const bundle = site.nameBundle()
+    await this.#writer.finish(bundle)
+    this.#writer = undefined
+    const sha256 = await hashFile(site.outgoing, signal)
+    await site.put(bundle)
+    await site.get(bundle)
+    if ((await hashFile(site.incoming, signal)) !== sha256)
+      throw site.failure(`${bundle} came back different from what was stored, so its files stay on disk`)
+    await rm(site.incoming)
+    await this.#record(Array.from(this.#bundled.values(), (placed) => ({ ...placed, bundle })))
+    done.filesCount += this.#bundled.size
+    this.#bundled.clear()
+    this.#hasStored = true
+  }
+
+  /**
+   * Reads back the copies of earlier runs, and copies anew the files for which that fails. This also lets another machine
+   * take over an archive.
+   */
+  async #checkEarlierCopies(): Promise<void> {
+    const { failures } = this.#run
+    for (const [bundle, files] of Map.groupBy(this.#unchecked.splice(0), ({ copy }) => copy.bundle)) {
+      const missing = await faultOf(this.#run.site.get(bundle))
+      const faults = new Map<CopiedFile, string | undefined>()
+      for (const file of files) faults.set(file, missing ?? (await faultOf(this.#rebuild(file))))
+      await this.#record(files.filter((file) => !faults.get(file)).map((file) => ({ ...file.copy, file })))
+      for (const file of files.filter((one) => faults.get(one))) {
+        if (!file.copy.isFreed) await this.#copy(file)
+        else {
+          const message = `${file.path} is freed, and this is not its archive (${faults.get(file)})`
+          failures.add(file.path, new RoostError('TRANSFER_FAILED', message, { hint: 'to move it, recall it first' }))
+        }
+      }
+    }
+  }
+
+  /** Does all that a recall would, except that it stores nothing. */
+  async #rebuild({ contents, copy: { offset }, sizeBytes }: CopiedFile): Promise<void> {
+    const { site, volume, isEncrypted, signal } = this.#run
+    const chunks = volume.chunksOf({ ...contents, sizeBytes })
+    for await (const _ of readObjects(site.incoming, { offset, sizeBytes, isEncrypted, chunks }))
+      signal.throwIfAborted()
+  }
+
+  /** Releases whatever a failed recall has brought back of files that are still freed. */
+  async #freeAgain(): Promise<void> {
+    if (this.#freed.length > 0) await this.#send(this.#freed.splice(0))
+  }
+
+  async #record(stored: Stored[]): Promise<void> {
+    const { failures, done } = this.#run
+    while (stored.length > 0) {
+      const batch = stored.splice(0, ARCHIVED_COUNT_MAX)
+      for (const [at, outcome] of (await this.#send(batch)).entries()) {
+        const { path, copy } = batch[at]!.file
+        if (outcome !== 'done') failures.add(path, REFUSALS[outcome](path))
+        else if (this.#frees && !copy?.isFreed) done.freedCount = (done.freedCount ?? 0) + 1
+      }
+    }
+  }
+
+  async #send(batch: readonly Stored[]): Promise<readonly ('done' | keyof typeof REFUSALS)[]> {
+    const { volume, archive, signal } = this.#run
+    signal.throwIfAborted()
+    const files = batch.map(({ file: { inode, contents }, bundle, offset, sha256 }) => ({
+      ...{ inode, map: contents.map },
+      ...{ bundle, offset, sha256 },
+    }))
+    const command = { place: { path: this.#path }, archive: archive.name, frees: this.#frees, files }
+    return (await volume.execute('archived', { type: 'archive', ...command })).outcomes
+  }
+}
+
+const REFUSALS = {
+  changed: (path: string) =>
+    new RoostError('ESTALE', `${path} was changed or removed while it was copied`, { hint: 'run the command again' }),
+  foreign: (path: string) => posixError('EPERM', path),
+  snapshot: (path: string) =>
+    new RoostError('EPERM', `${path} is in a snapshot, so only the volume's owner can free it`),
+  pinned: (path: string) => new RoostError('EBUSY', `${path} is pinned, so it stays on disk`),
+}
+
+/** Returns why a copy cannot be used, if it cannot. Throws any error that is not about the copy. */
+function faultOf(check: Promise<void>): Promise<string | undefined> {
+  return check.then(
+    () => undefined,
+    (thrown: unknown) => {
+      const { code, message } = asRoostError(thrown)
+      if (['TRANSFER_FAILED', 'ARCHIVE_INVALID', 'ESTALE'].includes(code)) return message
+      throw thrown
+    },
+  )
+}
+
+async function hashFile(path: string, signal: AbortSignal): Promise<string> {
+  const hash = createHash('sha256')
+  for await (const bytes of createReadStream(path, { highWaterMark: OBJECT_BYTES_MAX, signal })) hash.update(bytes)
+  return hash.digest('hex')
+}

@@ -1,0 +1,5 @@
+export { Archives } from './archives.ts'
+export { RemoteArchives } from './remote-archives.ts'
+export { archiveRoutes, routes } from './routes.ts'
+export type { Recalls } from './schemas.ts'
+export { readArchives } from './settings.ts'
