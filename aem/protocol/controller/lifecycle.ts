@@ -28,6 +28,7 @@ import { resumeOf } from '../jobspec/index.ts'
 import { inheritUpdate } from './job-updater.ts'
 import { mayReplaceOthers, replaceEarlierChildren } from './descendants.ts'
 import { cancelWithParent } from './job-changes.ts'
+import { waitForRecall } from './recall-waiter.ts'
 import { ServiceKeeper } from './service-keeper.ts'
 
 interface JobLifecycleDependencies {
@@ -55,6 +56,7 @@ export class JobLifecycle {
   readonly #placer: Placer
   readonly #queue: WaitQueue
   readonly #reports: UnitReports
+  readonly #inputs: ControllerDependencies['inputs']
   readonly #dependencyWaiter: DependencyWaiter
   readonly #monitor: UnitMonitor
   readonly #checkpointer: Checkpointer
@@ -69,6 +71,7 @@ export class JobLifecycle {
     this.#placer = placer
     this.#queue = queue
     this.#reports = reports
+    this.#inputs = ports.inputs
     this.#dependencyWaiter = new DependencyWaiter(context, ports)
     this.#checkpointer = new Checkpointer(context, leadership, ports.nodes)
     this.#fileSaver = new FileSaver(context, leadership, ports.nodes)
@@ -113,7 +116,7 @@ export class JobLifecycle {
     if (mayReplaceOthers(job.view)) await replaceEarlierChildren(this.#context, this.#table, this.#ends, job)
     const array = this.#table.arrayRun(job.id)
     if (array) {
-      await this.#dependencyWaiter.pass(job)
+      await this.#untilStartable(job)
       await array.run(this.#dependencyWaiter.elementCheckOf(job))
       this.#table.dropArrayRun(job.id)
       return
@@ -172,7 +175,7 @@ export class JobLifecycle {
     while (isUnplaced(job.view)) {
       if (job.view.unsaved) await this.#fileSaver.collect(job)
       if (!needsNodes(job.view)) this.#placer.leaveQueues(job)
-      await this.#dependencyWaiter.pass(job)
+      await this.#untilStartable(job)
       await this.#whileArrayIsHeld(job)
       if (job.view.cancelling) {
         await retryForever(this.#context, job.id, () => job.append(endedUnplaced))
@@ -206,6 +209,12 @@ export class JobLifecycle {
     }
     this.#placer.leaveQueues(job)
     return undefined
+  }
+
+  /** Blocks a job until its dependencies are met and none of its inputs is only in an archive. */
+  async #untilStartable(job: ControlledJob): Promise<void> {
+    do await this.#dependencyWaiter.pass(job)
+    while (await waitForRecall(this.#context, this.#inputs, job, () => this.#placer.leaveQueues(job)))
   }
 
   /** Blocks an element while its array is held or over a lowered throttle. */

@@ -74,6 +74,7 @@ export {
   type RemoteFile,
   type SandboxFile,
   volumeInputsOf,
+  type VolumePath,
   volumePathOf,
   VOLUMES_COUNT_MAX,
   volumesOf,

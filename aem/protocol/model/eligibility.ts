@@ -53,6 +53,9 @@ export function missedDeadline({ description }: WaitingJob, wallMs: number): Job
   return { type: 'ended', state: 'timeout', exitCode: EXIT_CODES.neverStarted, reason }
 }
 
+/** How the reason starts for a job whose input is only in an archive. */
+export const RECALL_REASON = 'waiting for a recall from an archive'
+
 export function describeDependency({ job, on, delayMs }: Dependency): string {
   return `${delayMs ? `${delayMs / 1_000} s ` : ''}after job ${abbreviate(job)} ${OUTCOME_TEXTS[on]}`
 }

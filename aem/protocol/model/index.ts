@@ -130,6 +130,7 @@ export {
 export { VerifiedSubmission } from './verified-submission.ts'
 export {
   awaitsEligibility,
+  RECALL_REASON,
   describeDependency,
   describeMissed,
   hasMetAlternative,

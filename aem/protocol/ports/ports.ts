@@ -10,7 +10,7 @@ import type {
   NamedQueue,
 } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
-import type { JobDescription } from '../jobspec/index.ts'
+import type { JobDescription, VolumePath } from '../jobspec/index.ts'
 import type {
   CheckStatement,
   ElementStates,
@@ -213,7 +213,14 @@ export interface JobInputs {
   find(statement: NonNullable<Plain>): Promise<InputBytes>
   /** Copies the inputs to a node, if their volumes allow it. */
   bring(statement: NonNullable<Plain>, node: PeerId): Promise<void>
+  /** Asks for those files at these paths that are only in an archive. It never fails. */
+  recall(statement: NonNullable<Plain>, paths: readonly VolumePath[]): Promise<InputRecall>
 }
+
+/** Whether a job's inputs are being recalled. It is unknown while a volume does not answer. */
+export type InputRecall =
+  | { readonly state: 'none' | 'unknown' }
+  | { readonly state: 'pending'; readonly detail: string }
 
 /** A period in which the node's owner allows no new units, in Unix time by the node's clock. */
 export interface MaintenanceWindow {

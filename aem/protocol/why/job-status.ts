@@ -1,5 +1,13 @@
 import { countText, listText, parseElementId, utcText } from '../base/index.ts'
-import { awaitsEligibility, countOf, isFinal, openConditions, runningCountOf, type JobView } from '../model/index.ts'
+import {
+  awaitsEligibility,
+  countOf,
+  isFinal,
+  openConditions,
+  RECALL_REASON,
+  runningCountOf,
+  type JobView,
+} from '../model/index.ts'
 
 /** The maximum number of nodes named in one sentence. */
 const NODES_NAMED_MAX = 4
@@ -27,6 +35,7 @@ export function describeStatus(view: JobView, nameOf: (node: string) => string):
   if (view.description.reservation !== undefined && view.state === 'queued')
     return `it is waiting to run in a reservation: ${view.reason}`
   if (openConditions(view).length > 0) return `it is waiting for other jobs: ${view.reason}`
+  if (view.state === 'queued' && view.reason.startsWith(RECALL_REASON)) return `it is ${view.reason}`
   if (awaitsEligibility(view)) return `it may not start yet: ${view.reason}`
   if (
     view.array &&

@@ -41,6 +41,7 @@ export {
   readDestination,
   readOpenVolumes,
   volumeInputsOf,
+  type VolumePath,
   volumePathOf,
   VOLUMES_COUNT_MAX,
   volumesOf,
