@@ -110,8 +110,7 @@ export class Archiving {
     if ((await hashFile(site.incoming, signal)) !== sha256)
       throw site.failure(`${bundle} came back different from what was stored, so its files stay on disk`)
     await rm(site.incoming)
-    await this.#record(Array.from(this.#bundled.values(), (placed) => ({ ...placed, bundle })))
-    done.filesCount += this.#bundled.size
+    done.filesCount += await this.#record(Array.from(this.#bundled.values(), (placed) => ({ ...placed, bundle })))
     this.#bundled.clear()
     this.#hasStored = true
   }
@@ -150,16 +149,20 @@ export class Archiving {
     if (this.#freed.length > 0) await this.#send(this.#freed.splice(0))
   }
 
-  async #record(stored: Stored[]): Promise<void> {
+  /** Records verified copies, and frees their files if that was asked. Returns the number of copies that are current. */
+  async #record(stored: Stored[]): Promise<number> {
     const { failures, done } = this.#run
+    let currentCount = stored.length
     while (stored.length > 0) {
       const batch = stored.splice(0, ARCHIVED_COUNT_MAX)
       for (const [at, outcome] of (await this.#send(batch)).entries()) {
         const { path, copy } = batch[at]!.file
+        if (outcome === 'changed') currentCount--
         if (outcome !== 'done') failures.add(path, REFUSALS[outcome](path))
         else if (this.#frees && !copy?.isFreed) done.freedCount = (done.freedCount ?? 0) + 1
       }
     }
+    return currentCount
   }
 
   async #send(batch: readonly Stored[]): Promise<readonly ('done' | keyof typeof REFUSALS)[]> {

@@ -66,6 +66,8 @@ export class Recalling {
       }
     } catch (thrown) {
       const { code, message } = asRoostError(thrown)
+      // The file was deleted while its bundle was on its way.
+      if (code === 'ESTALE') return
       if (code !== 'ARCHIVE_INVALID') throw thrown
       return failures.add(bundle, site.failure(`${bundle} is damaged: ${message}`, thrown))
     }

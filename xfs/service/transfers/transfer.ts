@@ -12,7 +12,7 @@ import type { TransferRecord, TransferReport } from './schemas.ts'
 const TRIES_COUNT_MAX = 6
 const FIRST_WAIT_MS = 1_000
 const LAST_WAIT_MS = 60_000
-/** A transfer to or from an archive waits about a day for its volume, because nobody watches it for hours. */
+/** A transfer to or from an archive waits about a day for its volume, as long as its attempts move no data. */
 const TASK_TRIES_COUNT_MAX = 1_440
 /** How long daemon shutdown waits for a transfer to stop. */
 const SUSPEND_MS = 2_000
@@ -108,8 +108,8 @@ export class Transfer {
         const error = asRoostError(thrown)
         const { task, bytes, again } = this.#record
         const hadBegun = task !== undefined || bytes > 0 || again !== undefined
-        const isLast =
-          triesCount >= (task && error.code !== 'VOLUME_NOT_FOUND' ? TASK_TRIES_COUNT_MAX : TRIES_COUNT_MAX)
+        const isPatient = task !== undefined && bytes === 0 && error.code !== 'VOLUME_NOT_FOUND'
+        const isLast = triesCount >= (isPatient ? TASK_TRIES_COUNT_MAX : TRIES_COUNT_MAX)
         if (signal.aborted || !hadBegun || !isTransient(error) || isLast) throw thrown
         this.#record.again = error.message
         await sleep(Math.min(LAST_WAIT_MS, FIRST_WAIT_MS * 2 ** (triesCount - 1)), undefined, { signal })

@@ -61,7 +61,8 @@ export function unarchiveChunks(state: CatalogState, command: CommandOf<'unarchi
   })
   for (const { position, stores } of restored) maps.restore(position, stores)
   for (const map of command.finished)
-    if (maps.isFreed(map) && !maps.finishRestore(map)) throw posixError('ESTALE', `map ${map}`, 'it was freed again')
+    if (maps.isFreed(map) && maps.exists(map) && !maps.finishRestore(map))
+      throw new RoostError('CONFLICT', 'a file was freed again during its recall', { hint: 'recall it again' })
   return { type: 'done' }
 }
 
