@@ -42,6 +42,7 @@ import {
 import { bucketProtocols } from './bucket-examples.ts'
 import { fleetProtocols } from './fleet-examples.ts'
 import { instanceProtocols } from './instance-examples.ts'
+import { archiveProtocols } from './archive-examples.ts'
 import { historyProtocols } from './history-examples.ts'
 import { alertProtocols } from './alert-examples.ts'
 import { auditProtocols } from './audit-examples.ts'
@@ -885,6 +886,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
     },
   },
   ...historyProtocols,
+  ...archiveProtocols,
   ...instanceProtocols,
   ...auditProtocols,
   ...alertProtocols,

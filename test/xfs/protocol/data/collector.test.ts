@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { Collector, Losses, type CatalogQuery, type Health, type Volumes } from '../../../../xfs/protocol/index.ts'
 import { objectHash, openStore, type ObjectStore } from '../../../../xfs/store/index.ts'
-import { CatalogFixture, STORE } from '../catalog/catalog-fixture.ts'
+import { archive } from '../catalog/archive-fixture.ts'
+import { CatalogFixture, MIB, STORE } from '../catalog/catalog-fixture.ts'
 
 /** Garbage collection with a real store and a real catalog. Only the network between them is omitted. */
 
@@ -53,6 +54,26 @@ function collectorWith({ sleep = async () => {}, list = async () => ['home'] } =
 }
 
 const collect = (orphanMs: number): Promise<void> => collectorWith().collect(orphanMs)
+
+test('deletes the objects of a freed file, unless another file has them too', async () => {
+  const [own, shared] = [await put('own'), await put('shared')]
+  const write = (path: string, hashes: string[]): void => {
+    const extents = hashes.map((hash) => ({ hash, bytes: 1, stores: [0] }))
+    fixture.execute({
+      type: 'write',
+      place: { path },
+      mode: 0o644,
+      sizeBytes: hashes.length * MIB,
+      stores: [STORE],
+      extents,
+    })
+  }
+  write('/freed', [own, shared])
+  write('/kept', [shared])
+  archive(fixture, '/freed')
+  await collect(0)
+  expect(await namesLeft()).toEqual([shared])
+})
 
 test.each([
   { isFirstStart: false, minutes: [1, 61, 121] },

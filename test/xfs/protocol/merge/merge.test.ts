@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { RoostError } from '../../../../overlay/index.ts'
 import { conflictName, OBJECT_BYTES_MAX } from '../../../../xfs/protocol/index.ts'
+import { archiveCommand } from '../catalog/archive-fixture.ts'
 import { DivergedVolume, type Edit, type User } from './diverged-volume.ts'
 
 const chmod = (user: User, path: string, mode: number) => user.run({ type: 'set', place: { path }, mode })
@@ -203,4 +204,20 @@ test('a conflict name keeps the extension and fits into 255 bytes', () => {
   expect(conflictName('.profile', 'my/laptop')).toBe('.profile.conflict-my_laptop')
   expect(conflictName('a.tar.gz', 'pc', 3)).toBe('a.tar.conflict-pc-3.gz')
   expect(conflictName(`${'é'.repeat(125)}.txt`, 'pc', 1, 8)).toBe(`${'é'.repeat(115)}.conflict-pc.txt`)
+})
+
+test('refuses a freed file that the branch has renamed, and keeps its old name', async () => {
+  const volume = await DivergedVolume.begin({
+    async base(user) {
+      await user.put({ '/old': 'precious' })
+      const query = { type: 'archive-list', place: { path: '/old' }, after: '', isFreedOnly: false } as const
+      await user.daemon.volume.execute(
+        'archived',
+        archiveCommand(await user.daemon.volume.query('archive-list', query)),
+      )
+    },
+    branch: (user) => rename(user, '/old', '/new'),
+  })
+  expect((await volume.merge()).refused[0]).toMatchObject({ path: '/new', code: 'FILE_ARCHIVED' })
+  expect(await volume.do((owner) => owner.look('/old'))).toMatchObject({ archived: 'freed' })
 })
