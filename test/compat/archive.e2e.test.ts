@@ -30,7 +30,7 @@ test('a node of 0.3 lists a freed file, says that it is archived, and reads it a
   if (canMount()) {
     using mount = await released.mount('lab')
     expect(statSync(join(mount.directory, 'a')).size).toBe(8)
-    expect(() => readFileSync(join(mount.directory, 'a'))).toThrow('EIO')
+    expect(() => readFileSync(join(mount.directory, 'a'))).toThrow('EACCES')
   }
   await current.json('fs', 'recall', 'lab:/a')
   expect(await released.text('fs cat lab:/a')).toBe('precious')

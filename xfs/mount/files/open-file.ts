@@ -432,7 +432,9 @@ export class OpenFile implements Identity {
       if (known && (this.isReplaced || performance.now() - known.fetchedMs < MAP_MS)) return known
       this.#requireCurrent()
       try {
-        this.opened(await session.view(id, { type: 'open', isRead: true, isWrite: false }, patience))
+        this.opened(
+          await session.view(id, { type: 'open', isRead: true, isWrite: false, keepsContents: true }, patience),
+        )
       } catch (thrown) {
         // Deleting a file or changing its mode does not affect those who have it open.
         if (known && errnoOf(thrown) !== 'EIO') return known

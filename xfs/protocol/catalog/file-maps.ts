@@ -67,10 +67,10 @@ export class FileMaps {
   }
 
   /** Throws `FILE_ARCHIVED` if a map is freed. The message says what to do, because older nodes lack the code. */
-  requireUnfreed(map: number | undefined, path: string): void {
+  requireUnfreed(map: number | undefined, path: string, code: 'FILE_ARCHIVED' | 'EACCES' = 'FILE_ARCHIVED'): void {
     if (!this.isFreed(map)) return
     const message = `${path || 'this file'} is archived in ${this.copyOf(map)?.archive}; bring it back with \`roost fs recall\``
-    throw new RoostError('FILE_ARCHIVED', message)
+    throw new RoostError(code, message)
   }
 
   /** Takes all stores off a map that has a copy in an archive. */

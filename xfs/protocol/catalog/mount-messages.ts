@@ -117,7 +117,10 @@ const aspect = shape.union({
   details: shape.record({}),
   /** With `hasContents`, entries come with the maps of the small files that the member may read. */
   list: shape.record({ after: text, hasContents: flag }),
-  /** Checks permissions and returns the map. Fails with `ESTALE` if `name` no longer leads to this file. With `keepsContents`, which defaults to `isRead`, also fails if the file is only in an archive. */
+  /**
+   * Checks permissions and returns the map. Fails with `ESTALE` if `name` no longer leads to this file. With
+   * `keepsContents`, which defaults to `isRead`, also fails if the file is only in an archive.
+   */
   open: shape.record({
     isRead: shape.boolean,
     isWrite: shape.boolean,

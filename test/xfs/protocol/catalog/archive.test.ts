@@ -30,7 +30,7 @@ function recallOf(fixture: CatalogFixture, path = '/a', indexes = [0, 1]) {
 test('refuses every use of the contents of a freed file', () => {
   const fixture = freed()
   const [{ inode, version }, { contents }] = [fixture.stat('/a'), listForArchive(fixture, '/a').entries[0]!]
-  const aspect = { type: 'open', isRead: true, isWrite: false } as const
+  const aspect = { type: 'open', isRead: true, isWrite: false, keepsContents: true } as const
   const unchanged = { pieces: [], stores: [], extents: [] }
   const source = { type: 'copy', key: 'a', version } as const
   for (const use of [

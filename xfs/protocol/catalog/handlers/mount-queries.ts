@@ -107,11 +107,13 @@ function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): Vi
       return { page: { entries: items, isWhole, parent, ...(hasContents && { isSearchable }) } }
     }
     case 'open': {
-      const { name, isRead, isWrite, keepsContents = isRead } = aspect
+      const { name, isRead, isWrite, keepsContents } = aspect
       if (name && tree.entry(name.at ?? ROOT, name.path) !== inode) throw posixError('ESTALE', name.path)
       if (isWrite) requireReplaceable(state, { place: { at: inode, path: '' }, sizeBytes: 0 }, by)
       if (isRead) tree.require('read', inode, by, path)
-      if (keepsContents) state.maps.requireUnfreed(tree.inode(inode).map, name?.path ?? '')
+      // An older mount would retry an unknown code until its timeout.
+      const code = keepsContents === undefined ? 'EACCES' : 'FILE_ARCHIVED'
+      if (keepsContents ?? isRead) state.maps.requireUnfreed(tree.inode(inode).map, name?.path ?? '', code)
       return isRead ? contentsOf(viewer, inode) : {}
     }
     case 'conflict': {
