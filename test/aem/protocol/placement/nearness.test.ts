@@ -20,7 +20,11 @@ test.each<[string, Record<string, Plain>, number[]]>([
     ...{ seed: 1, machineCount: ROUND_TRIPS_MS.length, cores: 1 },
     wrapPorts: (_node, { nodes }) => ({
       roundTripMsTo,
-      inputs: { find: async () => new Map([['store', 2 ** 30]]), bring: async () => {} },
+      inputs: {
+        find: async () => new Map([['store', 2 ** 30]]),
+        bring: async () => {},
+        recall: async () => ({ state: 'none' }),
+      },
       nodes: {
         ...nodes,
         async find({ count, rank }, { except }) {
