@@ -20,6 +20,7 @@ const ENTRY_CODES: ReadonlySet<string> = new Set<ErrorCode>([
   'EPERM',
   'EROFS',
   'ESTALE',
+  'FILE_ARCHIVED',
   'FILE_UNREADABLE',
   'TRANSFER_FAILED',
 ])

@@ -23,6 +23,8 @@ export const MERGE_FORMAT = 6
 export const PARCEL_FORMAT = 6
 /** The format in which a volume can allow offline work. */
 const OFFLINE_FORMAT = 6
+/** The format in which files can be archived. */
+const ARCHIVE_FORMAT = 6
 
 const S3_COMMANDS: ReadonlySet<CatalogCommand['type']> = new Set([
   'put-key',
@@ -52,6 +54,7 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'purge-trash' || command.type === 'release-trash') return LINEAGE_FORMAT
   if (command.type === 'merge' || command.type === 'begin-merge' || command.type === 'end-merge') return MERGE_FORMAT
   if (command.type === 'write-files') return PARCEL_FORMAT
+  if (command.type === 'archive' || command.type === 'unarchive') return ARCHIVE_FORMAT
   if (command.type === 'dissolve') return DISSOLVE_FORMAT
   if (command.type === 'borrow' && command.renewal) return 5
   if ('isQuorumAuto' in command) return 4
