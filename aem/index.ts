@@ -39,6 +39,7 @@ export const plugin: Plugin = {
     'memoryBytes',
     'mounts',
     'preempt',
+    'requireBackup',
     'resultBackup',
     'resultStore',
     'shared',

@@ -5,6 +5,7 @@ import {
   AUDIT_ACTION,
   AuditLog,
   auditQueryShape,
+  isEphemeral,
   isRefusal,
   parseSignedStatement,
   partsOfChain,
@@ -71,7 +72,7 @@ export class DaemonAudit implements Audit, AuditSurface {
         nodes
           .list()
           .filter(({ id }) => ['active', 'unknown'].includes(vo.roster.view.standingOf('node', id)))
-          .map(({ id, state }) => ({ id, isUp: state === 'alive' || state === 'suspect' })),
+          .map((node) => ({ id: node.id, isUp: node.state === 'alive' || node.state === 'suspect', isEphemeral: isEphemeral(node) })),
       allNodes: () => this.#allNodes(),
       fanOut: parts.grid.fanOut,
       sponsorOf: (node) => vo.members.sponsorOf(node),

@@ -22,6 +22,8 @@ export type DaemonSettings = {
   readonly mdns?: boolean
   /** Whether this machine stays up. Default: `auto`. */
   readonly availability?: AvailabilitySetting | undefined
+  /** Whether the data directory is lost at power-off. The other settings already include what follows from that. */
+  readonly ephemeral?: boolean
   /** Whether the user's jobs resume by default. */
   readonly resume?: boolean
   /** The loopback port of the HTTP API. 0 picks a free one. */

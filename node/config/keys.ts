@@ -21,6 +21,7 @@ export const SETTING_KEYS = {
   },
   mdns: { env: 'ROOST_MDNS', flag: '--mdns', about: "find the grid's nodes on the local network by multicast DNS" },
   availability: { env: 'ROOST_AVAILABILITY', flag: undefined, about: 'whether this machine stays up' },
+  ephemeral: { env: undefined, flag: undefined, about: 'this machine forgets everything at power-off' },
   'api-port': {
     env: 'ROOST_API_PORT',
     flag: '--api-port',

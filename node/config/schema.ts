@@ -82,6 +82,7 @@ export const layerSchema = z.strictObject({
     .optional(),
   mdns: z.boolean('expected true or false').optional(),
   availability: z.enum(AVAILABILITY_SETTINGS, 'expected always, sometimes or auto').optional(),
+  ephemeral: z.boolean('expected true or false').optional(),
   resume: z.boolean('expected true or false').optional(),
   'api-port': port.optional(),
   ui: z

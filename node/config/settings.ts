@@ -3,6 +3,7 @@ import { hostname, userInfo } from 'node:os'
 import { isAbsolute, resolve } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import type { DaemonSettings } from './daemon-settings.ts'
+import { withEphemeralLayer } from './ephemeral.ts'
 import { SETTING_KEYS, type SettingKey, type SettingTexts } from './keys.ts'
 import { parseLabel, type Warn } from './label.ts'
 import { defaultPaths, type Environment } from './paths.ts'
@@ -52,7 +53,8 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     ...(await readFiles(files, sources.configFile === undefined, sources)),
   ]
   const context = sources.context?.id === undefined ? undefined : sources.context
-  const own = [flags, ...(context ? await contextLayers(context, shared, sources) : shared)]
+  const given = [flags, ...(context ? await contextLayers(context, shared, sources) : shared)]
+  const own = withEphemeralLayer(given)
   const { managed } = sources
   const merged = managed && (await import('./managed.ts')).addManagedLayer(own, managed)
   const layers = merged?.layers ?? own
@@ -73,6 +75,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     ...(first('connect')?.length && { connect: first('connect') }),
     ...(first('mdns') && { mdns: true }),
     ...(first('availability') && { availability: first('availability') }),
+    ...(first('ephemeral') && { ephemeral: true }),
     ...(first('resume') && { resume: true }),
     apiPort: first('api-port') ?? 0,
     ...(first('ui') && { ui: first('ui') }),

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { asRoostError, DescriptorOwner, EXIT, RoostError, shape } from '../../overlay/index.ts'
+import { asRoostError, DescriptorOwner, EXIT, isEphemeral, RoostError, shape } from '../../overlay/index.ts'
 import type { Contact, Descriptor, Discovery, PeerId, Plain, Runtime } from '../../overlay/index.ts'
 import type { FindOptions, FindResult, NodeInfo, Query } from '../../overlay/contract/index.ts'
 import type { GatewaySearch, GatewayView } from '../api/index.ts'
@@ -212,6 +212,8 @@ export class ClientDiscovery implements Discovery {
     const keyOf = (peer: PeerId): string =>
       `${Number(this.#nodes.get(peer)?.state !== 'alive')} ${rankOf(peer)} ${hash('sha256', runtime.self + peer)}`
     this.#contacts = [...unique.values()]
+      // A gateway keeps the client's jobs and catalogs.
+      .filter(({ peer }) => !isEphemeral(this.#nodes.get(peer)))
       .map((contact) => ({ contact, key: keyOf(contact.peer) }))
       .sort((one, other) => (one.key < other.key ? -1 : 1))
       .slice(0, CONTACTS_COUNT_MAX)

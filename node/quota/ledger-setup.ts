@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { LEDGER_REPLICA_ATTRIBUTE, QUOTAS_ATTRIBUTE, RoostError } from '../../overlay/index.ts'
+import { isEphemeral, LEDGER_REPLICA_ATTRIBUTE, QUOTAS_ATTRIBUTE, RoostError } from '../../overlay/index.ts'
 import type { Candidate, Nodes, Quotas, Runtime } from '../../overlay/index.ts'
 import type { Vo } from '../vo/index.ts'
 
@@ -52,10 +52,11 @@ export async function createFirstLedger(parts: QuotaAdminDependencies): Promise<
 /** Names a new ledger in the roster, and waits until it works. A node with the old one's history is asked to create it. */
 export async function createLedger(parts: QuotaAdminDependencies, answered: readonly Candidate[]): Promise<void> {
   const { vo, quotas, runtime, sleep } = parts
+  // The first release announces no job format.
+  const hosts = answered.filter((node) => node.attributes['JobFormat'] && !isEphemeral(node))
   const creator =
     answered.find(({ attributes }) => attributes[LEDGER_REPLICA_ATTRIBUTE])?.id ??
-    // The first release announces no job format.
-    (parts.isClient ? answered.find(({ attributes }) => attributes['JobFormat'])?.id : runtime.self)
+    (parts.isClient ? hosts[0]?.id : runtime.self)
   if (creator === undefined) throw new RoostError('QUOTA_UNAVAILABLE', 'no reachable machine can host the quota ledger')
   await vo.admin.set({
     type: 'ledger',
@@ -64,7 +65,7 @@ export async function createLedger(parts: QuotaAdminDependencies, answered: read
     createdAtMs: Math.floor(runtime.wallMs),
   })
   const untilMs = runtime.nowMs + READY_MS_MAX
-  const wantedCount = answered.filter(({ attributes }) => attributes['JobFormat']).length >= 3 ? 3 : 1
+  const wantedCount = hosts.length >= 3 ? 3 : 1
   for (;;) {
     const isLate = runtime.nowMs > untilMs
     try {

@@ -46,6 +46,8 @@ const FOUND_COUNT_MAX = 1_000
 export interface DaemonGroupsParts {
   /** Whether this machine is a client, which uses groups but hosts no replicas. */
   readonly isClient?: boolean
+  /** An ephemeral machine hosts none either, even if a leader of an earlier release asks it to. */
+  readonly isEphemeral?: boolean | undefined
   readonly network: ProtocolHost
   readonly nodes: Pick<Nodes, 'get'>
   readonly applications: ApplicationDirectory
@@ -121,7 +123,7 @@ export class DaemonGroups {
     return {
       register: async (kind, make, hooks) => {
         checkName(kind)
-        if (this.#parts.isClient) return
+        if (this.#parts.isClient || this.#parts.isEphemeral) return
         if (this.#kinds.has(kind))
           throw new RoostError('CONFLICT', `another plugin has registered the group kind ${kind}`)
         this.#kinds.set(kind, { ...hooks, make })
@@ -276,6 +278,7 @@ export class DaemonGroups {
     const name = { kind: checkName(named.kind), name: checkName(named.name) }
     const fullName = applicationOf(name)
     if (this.#parts.isClient) throw new RoostError('DENIED', `a client cannot host group ${fullName}`)
+    if (this.#parts.isEphemeral) throw new RoostError('DENIED', `an ephemeral machine cannot host group ${fullName}`)
     const make = this.#kinds.get(name.kind)?.make
     if (make === undefined) throw new RoostError('USAGE', `no plugin has registered the group kind ${name.kind}`)
     const isHere = database.list().some(({ group }) => applicationOf(parseGroupId(group)!) === fullName)

@@ -43,10 +43,16 @@ export function availabilityOf(node: Pick<NodeInfo, 'attributes'> | undefined): 
 }
 
 /** Returns the attributes that advertise an availability, and whether a suspend or shutdown is imminent. */
-export function availabilityAttributes(availability: Availability, isGoingAway = false): Attributes {
+export function availabilityAttributes(availability: Availability, isGoingAway = false, forgets = false): Attributes {
   const { kind, share, isStated, isGuessed } = availability
   const value = `${kind} ${Math.round(100 * share)}% ${isStated ? 'stated' : 'learned'}${isGuessed ? ' guessed' : ''}`
-  return { [AVAILABILITY_ATTRIBUTE]: isGoingAway ? `${value} away` : value }
+  return { [AVAILABILITY_ATTRIBUTE]: `${value}${forgets ? ' ephemeral' : ''}${isGoingAway ? ' away' : ''}` }
+}
+
+/** Returns whether a node forgets everything at power-off, so that it must not be given anything to keep. */
+export function isEphemeral(node: Partial<Pick<NodeInfo, 'attributes'>> | undefined): boolean {
+  const value = node?.attributes?.[AVAILABILITY_ATTRIBUTE]
+  return typeof value === 'string' && value.includes(' ephemeral')
 }
 
 /** Tells a machine's owner where its availability comes from, and how to change it. */

@@ -7,6 +7,7 @@ export {
   explainAvailability,
   UNKNOWN_AVAILABILITY,
   isAway,
+  isEphemeral,
   lastSeenAtMs,
   presenceOf,
   type Availability,

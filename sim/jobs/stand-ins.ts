@@ -22,6 +22,7 @@ export const UNRESTRICTED_GRID = {
 export const PLAIN_WORKER = {
   publisher: undefined,
   keepResults: undefined,
+  secureResults: undefined,
   gpus: undefined,
   isCluster: false,
   sponsorOf: (node) => node,

@@ -10,7 +10,7 @@ import { unitUsage, type UnitUsage } from './unit-usage.ts'
  * - `unstartable`: no process ever ran.
  * - `vanished`: the process left no exit record, for example after a power loss.
  * - `unleased`: its lease or, with `reason`, its quota grant expired.
- * - `unpublished`: it exited with 0, but its outputs could not be copied to their volume.
+ * - `unpublished`: it exited with 0, but its outputs could not be copied to their volume, or to the backup that its node requires.
  */
 export type UnitExit =
   /** `publishedTo` is the volume directory that received the outputs. */

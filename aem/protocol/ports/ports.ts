@@ -63,6 +63,11 @@ export interface WorkerPorts extends CommonPorts {
   readonly publisher: Publisher | undefined
   /** Records and backs up a unit's results before its exit is reported. It is idempotent and never rejects. */
   readonly keepResults: ((order: UnitOrder) => Promise<void>) | undefined
+  /**
+   * Stores a unit's results on another node or rejects, and returns whether they are complete. Undefined unless this
+   * node must not hold the only copy.
+   */
+  readonly secureResults: ((order: UnitOrder) => Promise<boolean>) | undefined
   readonly units: UnitStore
   readonly registry: ControllerStore
   /** The resources that this node offers to jobs. */

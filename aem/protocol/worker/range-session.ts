@@ -328,7 +328,9 @@ export class RangeSession {
 
   /** Claims new ranges in the journal, if runners can serve the array. */
   async #claim(ranges: RangesReply['ranges']): Promise<void> {
-    const { launcher, onRangeClaimed } = this.#ports
+    const { launcher, onRangeClaimed, secureResults } = this.#ports
+    // A journal records an element's outcome before its backup is made.
+    if (secureResults) return
     for (const { id, indexes } of ranges) {
       if (this.#rangeOf(id).leaseMs > 0) continue
       this.#journal ??= await launcher.openJournal?.(unitIdOf(submittedIdOf(this.#order.jobId), 1, id), this.#order)

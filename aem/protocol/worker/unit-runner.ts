@@ -19,6 +19,7 @@ import { evictionOf } from './eviction.ts'
 import { leaseBatchOf, UnitLeases } from './leases.ts'
 import type { NodeResources } from './node-resources.ts'
 import { UnitGrants } from './unit-grants.ts'
+import { afterBackup } from './required-backup.ts'
 import { publishOutputs } from './unit-publisher.ts'
 import type { UnitRecord } from './unit-record.ts'
 import { UnitReporter } from './unit-reporter.ts'
@@ -172,9 +173,10 @@ export class UnitRunner {
     unit.isEnding = true
     exit = explainStop(unit, this.grants?.explain(unit, exit) ?? exit)
     this.grants?.release(unit)
-    if (unit.order.publishTo !== undefined || unit.order.uploads) this.leases.keep(unit)
-    const outcome = await publishOutputs(this.#context, unit, exit, this.#ports)
+    if (unit.order.publishTo !== undefined || unit.order.uploads || this.#ports.secureResults) this.leases.keep(unit)
+    let outcome = await publishOutputs(this.#context, unit, exit, this.#ports)
     if (this.#ports.keepResults) await this.#ports.keepResults(unit.order)
+    if (this.#ports.secureResults) outcome = await afterBackup(this.#context, unit, outcome, this.#ports.secureResults)
     const journaled = unit.journal?.outcomeOf(unit.id)
     if (journaled) await unit.endAs(journaled)
     if (journaled && unit.hasEnded) this.#cleanUp(unit)

@@ -20,6 +20,7 @@ export function workerPortsOf(parts: Parts): JobPorts['worker'] {
     capacity,
     saver: sandboxCopies,
     keepResults: (order) => results.keep(order),
+    secureResults: settings.results.requiresBackup ? (order) => results.secure(order) : undefined,
     publisher:
       files &&
       new PublishedOutputs(

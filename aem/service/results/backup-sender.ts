@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { collect } from '../../../lib/common/streams/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
-import { asRoostError, availabilityOf, BoundedMap, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, availabilityOf, BoundedMap, isEphemeral, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
 import { submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 import { formsChains, type FolderService, type Piece } from '../folders/index.ts'
@@ -40,6 +40,7 @@ export interface BackupSenderDependencies {
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly folders: Pick<FolderService, 'inputsOf'>
   readonly keepMs: number
+  readonly requiresBackup?: boolean
   pack(order: UnitOrder): Promise<PackedBackup>
 }
 
@@ -202,7 +203,7 @@ export class BackupSender {
     const extra = follower === undefined || follower === preferred[0] ? [] : [follower]
     const replicas = [...new Set([...extra, ...preferred, ...nodes.list().map(({ id }) => id)])].filter(
       (node) =>
-        node !== self && !groups?.recovery?.retiring.has(node) && (nodes.get(node)?.state ?? 'alive') === 'alive',
+        node !== self && !isEphemeral(nodes.get(node)) && !groups?.recovery?.retiring.has(node) && (nodes.get(node)?.state ?? 'alive') === 'alive',
     )
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
     for (const replica of replicas.slice(0, REPLICAS_TRIED_MAX + extra.length))
@@ -214,7 +215,7 @@ export class BackupSender {
         failure = thrown
       }
     // Nodes of the first release store no backups, so there is nothing to wait for.
-    if (!(failure instanceof RoostError && failure.code === 'ROUTE_NOT_FOUND')) throw failure
+    if (this.#dependencies.requiresBackup || !(failure instanceof RoostError && failure.code === 'ROUTE_NOT_FOUND')) throw failure
   }
 
   #noteStored(group: readonly Pending[]): void {

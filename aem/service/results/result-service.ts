@@ -77,6 +77,7 @@ export class ResultService {
       host,
       controllers,
       keepMs,
+      requiresBackup: dependencies.requiresBackup,
       pack: (order) => packUnit(order, launcher, backupBytes),
     })
     this.plans = new ResultPlans({ ...dependencies, store })
@@ -122,17 +123,25 @@ export class ResultService {
 
   /** Records and backs up what a unit wrote. Never rejects, because a failure here must not change the unit's outcome. */
   async keep(order: UnitOrder): Promise<void> {
-    const { host, launcher, backupBytes } = this.#dependencies
+    const { host, launcher, backupBytes, requiresBackup } = this.#dependencies
     try {
       const directory = launcher.journals?.find(order.unitId) ? undefined : launcher.directoryOf(order.unitId)
       if (directory && hasBaseline(directory)) {
         await sealResults(directory)
         if (!order.checkpoint) discardBaseline(directory)
       }
-      if (backupBytes > 0) await this.#sender.send(order)
+      if (backupBytes > 0 && !requiresBackup) await this.#sender.send(order)
     } catch (error) {
       host.log.warn({ unit: order.unitId, error }, 'failed to back up the results of a unit')
     }
+  }
+
+  /** Stores a unit's backup on another node, or throws. Returns whether it has all of the unit's logs and results. */
+  async secure(order: UnitOrder): Promise<boolean> {
+    const { launcher, backupBytes } = this.#dependencies
+    const backup = await packUnit(order, launcher, backupBytes)
+    await this.#sender.sendNow(order, backup)
+    return backup.isComplete
   }
 
   /** Repeats the backup of a finished unit, so that its sandbox may be deleted. Never rejects. */

@@ -6,9 +6,11 @@ export interface ResultSettings {
   readonly backupBytes: number
   /** How much this node stores for others in total. */
   readonly storeBytes: number
+  /** Whether a unit succeeds only once another node has all its logs and results. */
+  readonly requiresBackup: boolean
 }
 
-/** Reads `plugins.aem.resultBackup` and `plugins.aem.resultStore`. */
+/** Reads `resultBackup`, `resultStore` and `requireBackup` under `plugins.aem`. */
 export function resultSettingsOf({ config }: Pick<Host, 'config'>): ResultSettings {
   const sizeOf = (name: string, otherwise: string): number => {
     const value = config[name] ?? otherwise
@@ -16,5 +18,12 @@ export function resultSettingsOf({ config }: Pick<Host, 'config'>): ResultSettin
     if (bytes !== undefined) return bytes
     throw new RoostError('CONFIG_MALFORMED', `plugins.aem.${name} must be a size such as ${otherwise}, or 0`)
   }
-  return { backupBytes: sizeOf('resultBackup', '100MiB'), storeBytes: sizeOf('resultStore', '10GiB') }
+  const { requireBackup: requiresBackup = false } = config
+  if (typeof requiresBackup !== 'boolean')
+    throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.requireBackup must be true or false')
+  return {
+    backupBytes: sizeOf('resultBackup', requiresBackup ? '1GiB' : '100MiB'),
+    storeBytes: sizeOf('resultStore', '10GiB'),
+    requiresBackup,
+  }
 }

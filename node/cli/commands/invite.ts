@@ -1,4 +1,5 @@
-import { RoostError, TICKET_USES_MAX } from '../../../overlay/index.ts'
+import { hash } from 'node:crypto'
+import { parseTicket, RoostError, TICKET_USES_MAX } from '../../../overlay/index.ts'
 import { durationText, parseCount, unitDurationFlagMs } from '../../../lib/terminal/index.ts'
 import { requestInvite } from '../../client/index.ts'
 import { parseLabel } from '../../config/index.ts'
@@ -22,7 +23,7 @@ export async function invite(session: Session, _args: readonly string[], flags: 
   if (uses > 1 || role === 'node' || labels.length > 0) await get(session, '/vo/tickets')
   const { userDir } = await session.location()
   const reply = await requestInvite(userDir, session.fetch, { ttlMs, uses, role, labels })
-  session.output.document(reply)
+  session.output.document({ ...reply, id: hash('sha256', parseTicket(reply.ticket).secret).slice(0, 16) })
   session.output.line(reply.ticket)
   session.output.progress(
     `this ticket can be used ${uses === 1 ? 'once' : `${uses} times`} and expires in ${durationText(ttlMs)}; on the other machine, run \`roost join TICKET\``,

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
+  isEphemeral,
   errorFromRecord,
   EXIT,
   RoostError,
@@ -122,7 +123,7 @@ async function chooseDeputies(
 ): Promise<TicketContact[]> {
   const { view } = vo.roster
   const alive = new Map(
-    discovery.list().flatMap(({ id, state, addresses }) => (state === 'alive' ? [[id, addresses]] : [])),
+    discovery.list().flatMap((node) => (node.state === 'alive' && !isEphemeral(node) ? [[node.id, node.addresses]] : [])),
   )
   const isRelayed = ({ addresses }: TicketContact): number => Number(addresses[0]?.includes('/p2p-circuit'))
   const candidates = [...view.nodes.keys()]

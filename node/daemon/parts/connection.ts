@@ -16,6 +16,7 @@ import { createRuntime, loadOrCreateKey, type Key } from '../../keys/index.ts'
 import { enterGrid, type JoinedGrid } from '../grid.ts'
 import { findManagedFile, withManaged, type ManagedFile } from '../management.ts'
 import { declareMode } from '../membership/index.ts'
+import { prepareEphemeralStart, requireLendingOnly } from '../ephemeral-start.ts'
 import type { DaemonOptions } from '../options.ts'
 import { configureLog } from '../reload.ts'
 import type { DaemonDependencies } from './dependencies.ts'
@@ -56,6 +57,7 @@ export async function connect(
   requireStartable(given.dataDir)
   const data = await openDataDirectory(given.dataDir)
   cleanups.defer(() => data.close())
+  if (given.ephemeral) await prepareEphemeralStart(given)
   const restoredMarker = readMarker(data.path, 'restored.json')
   const isClient = await readClientMode(given)
   const own: DaemonOptions = { ...given, isClient, ...(isClient && CLIENT_OPTIONS) }
@@ -76,6 +78,7 @@ export async function connect(
   const { vo, network, link } = joined
   cleanups.defer(() => link.stop())
   cleanups.defer(() => network.stop())
+  if (given.ephemeral) requireLendingOnly(vo)
   await switchGridState(data, vo.fingerprint)
   const managed = await findManagedFile(own.dataDir, dependencies.builtInPlugins)
   const options = await withManaged(own, managed, log)

@@ -41,6 +41,7 @@ export async function startServices(earlier: Discovering, cleanups: AsyncDisposa
     connected: () => network.connected(),
     outdated,
     isClient,
+    isEphemeral: options.ephemeral,
     network,
     applications: applications.of({ type: 'plugin', plugin: GROUPS_OWNER }),
     database,

@@ -12,6 +12,7 @@ import {
   recordSuspend,
   recordUptime,
   RESTART_MS_MAX,
+  RoostError,
   shape,
 } from '../../../overlay/index.ts'
 import type {
@@ -50,6 +51,7 @@ interface Parts {
   readonly path: string
   readonly runtime: Pick<Runtime, 'nowMs' | 'wallMs'>
   readonly log: Pick<Log, 'warn'>
+  readonly isEphemeral?: boolean | undefined
 }
 
 /** Keeps this machine's uptime and its owner's setting, from which its advertised availability follows. */
@@ -92,7 +94,7 @@ export class OwnAvailability {
   }
 
   attributes(): Attributes {
-    return availabilityAttributes(this.report(), this.isGoingAway)
+    return availabilityAttributes(this.report(), this.isGoingAway, this.#parts.isEphemeral)
   }
 
   /** Applies the configuration. A value that has changed since the last command replaces that command's. */
@@ -116,6 +118,10 @@ export class OwnAvailability {
   /** Stores and then applies the owner's choice. */
   choose(chosen: AvailabilitySetting): Promise<void> {
     return this.#mutex.run(async () => {
+      if (this.#parts.isEphemeral && chosen !== 'sometimes')
+        throw new RoostError('CONFLICT', 'this machine is ephemeral, so its availability is `sometimes`', {
+          hint: 'if it keeps its data directory, remove `ephemeral` from its configuration and restart the daemon',
+        })
       const choice = { chosen, ...(this.#configured && { overridden: this.#configured }) }
       await this.#write(choice)
       this.#choice = choice
