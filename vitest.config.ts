@@ -55,6 +55,8 @@ const LARGE_GRIDS = [
   // Beside three other files on two cores, the daemons of earlier releases lose their elections.
   'test/compat/stored-data.e2e.test.ts',
   'test/compat/upgrade.e2e.test.ts',
+  // Its emulated PC keeps real time, and misses its deadlines without a core of its own.
+  'test/examples/netboot-guest.system.test.ts',
 ]
 
 function daemonProjects(tier: 'e2e' | 'system', env: Record<string, string> = {}): ProjectOptions[] {

@@ -14,7 +14,6 @@ import { Machine, until } from '../support/machine.ts'
 import { addressOf, TestInternet, whyNoNamespaces, type TestHost } from '../support/namespaces.ts'
 import { whyUnavailable } from '../support/test-cluster.ts'
 
-/** Beside other tests, the guest gets a third of a core. */
 const HANG_MS = 40 * 60_000
 const [LISTED, UNLISTED] = ['52:54:00:ab:cd:01', '52:54:00:ab:cd:02']
 const UEFI = '/usr/share/ovmf/OVMF.fd'
@@ -29,7 +28,7 @@ const isUnavailable =
 describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HANG_MS }, () => {
   const children: ChildProcess[] = []
   let internet: TestInternet, pc: TestHost, server: Machine
-  let dir: string, diskHash: string, first: { id: string; job: string }
+  let dir: string, deb: string, out: string, diskHash: string, first: { id: string; job: string }
   const readDiskHash = (): string => hash('sha256', readFileSync(join(dir, 'disk')))
 
   function start({ through }: TestHost, ...command: string[]) {
@@ -42,6 +41,12 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
         if (process.env['ROOST_TEST_NETBOOT']) process.stderr.write(data)
       })
     return program
+  }
+
+  function build(...more: string[]): Promise<unknown> {
+    const flags = ['--interface', 'eth', '--subnet', '192.0.2.0', '--macs', join(dir, 'macs'), ...more, out]
+    const env = { ...process.env, ...server.env, PATH: `${ROOT}:${process.env['PATH']}` }
+    return run(join(ROOT, 'examples/deploy/netboot/build.sh'), flags, { env, maxBuffer: 2 ** 26 })
   }
 
   async function kill(child: ChildProcess): Promise<void> {
@@ -71,7 +76,7 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
     const hasProfile = async (): Promise<boolean> => (await server.run('find', 'Room == "b12"')).stdout.includes('pc-1')
     await until('the PC has applied its profile', hasProfile, HANG_MS)
     const command = 'cat /etc/classroom; ls /sys/block | wc -l; echo computed >result.txt'
-    const { id } = await server.json('submit', '--where', 'NetworkBoot', '--', 'sh', '-c', command)
+    const { id } = await server.json('run', '--detach', '--where', 'NetworkBoot', '--', 'sh', '-c', command)
     const hasEnded = async (): Promise<boolean> => /done|failed|lost/.test((await server.ask(`/aem/jobs/${id}`)).state)
     await until('the job has ended', hasEnded, HANG_MS)
     return id
@@ -110,15 +115,11 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
     await server.json('fleet', 'apply', 'profiles')
     await server.json('fleet', 'rollout', '--batch', '100%', '--allow-outage')
 
-    const out = process.env['ROOST_TEST_NETBOOT'] ?? join(dir, 'boot')
-    const flags = ['--interface', 'eth', '--subnet', '192.0.2.0', '--macs', join(dir, 'macs'), out]
+    out = process.env['ROOST_TEST_NETBOOT'] ?? join(dir, 'boot')
     writeFileSync(join(dir, 'macs'), `${LISTED} pc-1\n`)
-    if (!existsSync(join(out, 'current'))) {
-      await run(process.execPath, ['scripts/package/main.ts', '--fast', '--out', dir], { cwd: ROOT })
-      flags.push('--package', join(dir, readdirSync(dir).find((name) => name.endsWith('.deb'))!))
-    }
-    const env = { ...process.env, ...server.env, PATH: `${ROOT}:${process.env['PATH']}` }
-    await run('nice', [join(ROOT, 'examples/deploy/netboot/build.sh'), ...flags], { env, maxBuffer: 2 ** 26 })
+    await run(process.execPath, ['scripts/package/main.ts', '--fast', '--out', dir], { cwd: ROOT })
+    deb = join(dir, readdirSync(dir).find((name) => name.endsWith('.deb'))!)
+    await build(...(existsSync(join(out, 'current')) ? [] : ['--package', deb]))
 
     const dnsmasq = ['dnsmasq', '--keep-in-foreground', '--log-facility=-', '--pid-file']
     const servers = [
@@ -154,5 +155,11 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
     await expectResults(first.job)
     expect(await listPcs()).toEqual([first.id])
     expect(readDiskHash()).toBe(diskHash)
+  })
+
+  test('keeps its files if a later build fails', async () => {
+    const before = readdirSync(out, { recursive: true })
+    await expect(build('--package', deb, '--include', 'no-such-package')).rejects.toThrow('the image could not be built')
+    expect(readdirSync(out, { recursive: true })).toEqual(before)
   })
 })

@@ -24,7 +24,9 @@ RemainAfterExit=yes
 ExecStart=/usr/local/sbin/roost-netboot
 Restart=on-failure
 RestartSec=30
-StandardOutput=journal+console
+# The kernel shows errors on the screen and on the serial port.
+StandardOutput=kmsg
+SyslogLevel=err
 [Install]
 WantedBy=multi-user.target
 END

@@ -12,6 +12,6 @@ as_daemon mkdir -p -m 700 "$data"
 install -o roost -g roost -m 600 /netboot/node.key "$data/node.key"
 # Other members' jobs must not reach the boot server, which gives the ticket and the keys to anyone.
 as_daemon roost join --ticket-file - --network internet </netboot/ticket
-as_daemon roost fleet enroll --yes
 roost service install --run-as roost
+as_daemon roost fleet enroll --yes
 echo "$(cat /netboot/name) has joined the grid"

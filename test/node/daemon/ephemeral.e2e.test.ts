@@ -54,13 +54,13 @@ test('it holds no replica, file, backup or ticket, so the grid works on after it
   const { server, ticket } = await startServer()
   const config = 'availability: always\nplugins: { xfs: { store: 1GiB } }\n'
   const pcs = [await boot(server, ticket), await boot(server, ticket, { number: 2, config })]
-  writeFileSync(join(server.home, 'data'), 'x'.repeat(300_000))
+  writeFileSync(join(server.home, 'input'), 'x'.repeat(300_000))
   await server.json('vo', 'quota', 'set', '--default', '--cores', '64')
   await server.json('fs', 'mk', 'lab')
-  await server.json('fs', 'put', 'data', 'lab:/data')
+  await server.json('fs', 'put', 'input', 'lab:/data')
   await server.json('space', 'create', 'notes')
   await server.json('object', 'put', 'k', 'v', '--space', 'notes')
-  const { id } = await server.json('submit', ...ON_PC, '--', 'echo', 'hello')
+  const { id } = await server.json('run', '--detach', ...ON_PC, '--', 'echo', 'hello')
   expect(await untilEnded(server, id)).toBe('done')
   expect(await server.run('run', '--where', 'Name == "n1"', '--', 'echo', 'own')).toMatchObject({ status: 0 })
 
@@ -80,7 +80,7 @@ test('it holds no replica, file, backup or ticket, so the grid works on after it
   await Promise.all(pcs.map((pc) => pc.end()))
   await server.untilAlive(1)
   expect((await server.run('fs', 'cat', 'lab:/data')).stdout).toHaveLength(300_000)
-  await server.json('fs', 'put', 'data', 'lab:/morning')
+  await server.json('fs', 'put', 'input', 'lab:/morning')
   await server.json('object', 'put', 'k', 'w', '--space', 'notes')
   await server.json('space', 'create', 'morning')
   expect(await server.run('logs', id)).toMatchObject({ status: 0, stdout: 'hello\n' })
@@ -99,7 +99,7 @@ test('it is the same node at every boot, applies its profile again, and leaves a
     const pc = await boot(server, used)
     await pc.json('fleet', 'enroll', '--yes')
     await until('the PC has its profile', async () => (await server.run('find', 'Room == "b12" && Name == "pc1"')).status === 0)
-    jobs.push((await server.json('submit', ...ON_PC, '--', 'echo', `night ${jobs.length}`)).id)
+    jobs.push((await server.json('run', '--detach', ...ON_PC, '--', 'echo', `night ${jobs.length}`)).id)
     expect(await untilEnded(server, jobs.at(-1)!)).toBe('done')
     await until('the audit log is whole', async () => (await server.run('vo', 'audit', '--verify')).status === 0)
     for (const [night, id] of jobs.entries()) expect((await server.run('logs', id)).stdout).toBe(`night ${night}\n`)
@@ -116,9 +116,9 @@ test('it is the same node at every boot, applies its profile again, and leaves a
 test('the results of a job and of each element survive a power cut at the moment at which they are done', async () => {
   const { server, ticket } = await startServer()
   const pc = await boot(server, ticket)
-  const large = await server.json('submit', ...ON_PC, '--', 'sh', '-c', 'head -c 120M /dev/urandom >large')
+  const large = await server.json('run', '--detach', ...ON_PC, '--', 'sh', '-c', 'head -c 120M /dev/urandom >large')
   expect(await untilEnded(server, large.id)).toBe('done')
-  const array = await server.json('submit', ...ON_PC, '--array', '1-60', '--', 'sh', '-c', 'echo $ROOST_ARRAY_INDEX >out')
+  const array = await server.json('run', '--detach', ...ON_PC, '--array', '1-60', '--', 'sh', '-c', 'echo $ROOST_ARRAY_INDEX >out')
   expect(await untilEnded(server, array.id)).toBe('done')
   await pc.end()
   await server.untilAlive(1)
@@ -134,7 +134,7 @@ test('the results of a job and of each element survive a power cut at the moment
 test('a job is not done while no other machine takes its results, and fails if they are too large', async () => {
   const { server, member, ticket } = await startServer('resultStore: 0')
   const pc = await boot(server, ticket, { config: 'plugins: { aem: { resultBackup: 1MiB } }\n' })
-  const { id } = await server.json('submit', ...ON_PC, '--', 'echo', 'kept')
+  const { id } = await server.json('run', '--detach', ...ON_PC, '--', 'echo', 'kept')
   await until('it has printed', async () => (await server.run('logs', id)).stdout === 'kept\n')
   // A later job that runs and ends elsewhere shows that there was time to report.
   await server.run('run', '--where', 'Name == "n1"', '--', 'true')
@@ -156,7 +156,7 @@ test('a job that only such machines match is not awaited, and moves to the next 
   const first = await boot(server, ticket)
   const dir = await shareDirectory({ machine: first })
   const command = `[ -d ${dir} ] || exit 0; touch ${dir}/started; while [ -e ${dir}/started ]; do sleep 1; done`
-  const { id } = await server.json('submit', '--where', 'Name != "n1"', '--', 'sh', '-c', command)
+  const { id } = await server.json('run', '--detach', '--where', 'Name != "n1"', '--', 'sh', '-c', command)
   await until('the job runs', () => existsSync(join(dir, 'started')))
   await first.end()
   await boot(server, ticket, { number: 2 })
