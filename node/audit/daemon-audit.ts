@@ -72,7 +72,11 @@ export class DaemonAudit implements Audit, AuditSurface {
         nodes
           .list()
           .filter(({ id }) => ['active', 'unknown'].includes(vo.roster.view.standingOf('node', id)))
-          .map((node) => ({ id: node.id, isUp: node.state === 'alive' || node.state === 'suspect', isEphemeral: isEphemeral(node) })),
+          .map((node) => ({
+            id: node.id,
+            isUp: node.state === 'alive' || node.state === 'suspect',
+            isEphemeral: isEphemeral(node),
+          })),
       allNodes: () => this.#allNodes(),
       fanOut: parts.grid.fanOut,
       sponsorOf: (node) => vo.members.sponsorOf(node),

@@ -54,7 +54,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
   ]
   const context = sources.context?.id === undefined ? undefined : sources.context
   const given = [flags, ...(context ? await contextLayers(context, shared, sources) : shared)]
-  const own = withEphemeralLayer(given)
+  const own = withEphemeralLayer(given, sources.warn)
   const { managed } = sources
   const merged = managed && (await import('./managed.ts')).addManagedLayer(own, managed)
   const layers = merged?.layers ?? own

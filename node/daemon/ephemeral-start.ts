@@ -11,7 +11,10 @@ import type { DaemonOptions } from './options.ts'
 const HINT = 'join with a ticket from `roost invite --role node`, or remove `ephemeral` from the configuration'
 
 /** Marks an empty data directory as restored, so that this boot does not contradict the audit records of earlier ones. */
-export async function prepareEphemeralStart({ dataDir, ticket }: Pick<DaemonOptions, 'dataDir' | 'ticket'>): Promise<void> {
+export async function prepareEphemeralStart({
+  dataDir,
+  ticket,
+}: Pick<DaemonOptions, 'dataDir' | 'ticket'>): Promise<void> {
   const marker = join(dataDir, 'ephemeral')
   if (!hasGrid(dataDir)) {
     if (ticket === undefined)
@@ -27,5 +30,7 @@ export async function prepareEphemeralStart({ dataDir, ticket }: Pick<DaemonOpti
 /** Throws if the daemon's user is a member, whose key, jobs and volumes would be lost at power-off. */
 export function requireLendingOnly({ member }: Pick<Vo, 'member'>): void {
   if (member !== undefined)
-    throw new RoostError('CONFIG_MALFORMED', 'an ephemeral machine can only lend, but its user is a member', { hint: HINT })
+    throw new RoostError('CONFIG_MALFORMED', 'an ephemeral machine can only lend, but its user is a member', {
+      hint: HINT,
+    })
 }

@@ -2,7 +2,14 @@
 // It plans one membership change at a time. A replacement joins before the replica that it replaces leaves, and a voter
 // leaves only if a majority of the rest is up. Replicas prefer machines that stay up. voter-choice.ts decides which
 // of them vote; a group in which all must vote never grows to an even size, which would tolerate no further failure.
-import { Absences, availabilityOf, compareAvailability, isEphemeral, type NodeInfo, type Nodes } from '../discovery/index.ts'
+import {
+  Absences,
+  availabilityOf,
+  compareAvailability,
+  isEphemeral,
+  type NodeInfo,
+  type Nodes,
+} from '../discovery/index.ts'
 import { sample, shuffle, type PeerId, type Rng, type Runtime } from '../env/index.ts'
 import {
   isVoter,

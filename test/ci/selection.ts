@@ -12,7 +12,13 @@ export const CORE = [
 ]
 
 /** The tests that only `--all` includes. */
-export const RELEASE_ONLY = ['test/arm64.*', 'test/apt-upgrade.*', 'test/docs/stock-linux.*', 'test/examples/netboot-guest.*', 'test/year/**']
+export const RELEASE_ONLY = [
+  'test/arm64.*',
+  'test/apt-upgrade.*',
+  'test/docs/stock-linux.*',
+  'test/examples/netboot-guest.*',
+  'test/year/**',
+]
 
 /** The sources that tests cover, apart from the folder that they mirror. */
 export const ALSO_COVERED: Readonly<Record<string, string>> = {

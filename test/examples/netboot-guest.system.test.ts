@@ -4,7 +4,16 @@
 import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { hash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -109,7 +118,11 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
     server.configure('availability: always\nplugins: { aem: { lease: 10m } }\n')
     await server.up()
     mkdirSync(join(server.home, 'profiles'))
-    const profile = { where: 'NetworkBoot', labels: { Room: 'b12' }, files: { '/etc/classroom': { content: 'from the profile\n' } } }
+    const profile = {
+      where: 'NetworkBoot',
+      labels: { Room: 'b12' },
+      files: { '/etc/classroom': { content: 'from the profile\n' } },
+    }
     writeFileSync(join(server.home, 'profiles/classroom.yaml'), JSON.stringify(profile))
     await server.json('fleet', 'enroll', '--yes', '--allow', 'labels')
     await server.json('fleet', 'apply', 'profiles')
@@ -118,12 +131,22 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
     out = process.env['ROOST_TEST_NETBOOT'] ?? join(dir, 'boot')
     writeFileSync(join(dir, 'macs'), `${LISTED} pc-1\n`)
     await run(process.execPath, ['scripts/package/main.ts', '--fast', '--out', dir], { cwd: ROOT })
-    deb = join(dir, readdirSync(dir).find((name) => name.endsWith('.deb'))!)
+    deb = join(
+      dir,
+      readdirSync(dir).find((name) => name.endsWith('.deb'))!,
+    )
     await build(...(existsSync(join(out, 'current')) ? [] : ['--package', deb]))
 
     const dnsmasq = ['dnsmasq', '--keep-in-foreground', '--log-facility=-', '--pid-file']
     const servers = [
-      start(router, ...dnsmasq, '--conf-file=/dev/null', '--port=0', '--leasefile-ro', '--dhcp-range=192.0.2.50,192.0.2.99'),
+      start(
+        router,
+        ...dnsmasq,
+        '--conf-file=/dev/null',
+        '--port=0',
+        '--leasefile-ro',
+        '--dhcp-range=192.0.2.50,192.0.2.99',
+      ),
       start(host, ...dnsmasq, `--conf-file=${out}/current/dnsmasq.conf`),
     ]
     await until('dnsmasq has started', () => servers.every(({ output }) => output.includes('started')))
@@ -159,7 +182,9 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
 
   test('keeps its files if a later build fails', async () => {
     const before = readdirSync(out, { recursive: true })
-    await expect(build('--package', deb, '--include', 'no-such-package')).rejects.toThrow('the image could not be built')
+    await expect(build('--package', deb, '--include', 'no-such-package')).rejects.toThrow(
+      'the image could not be built',
+    )
     expect(readdirSync(out, { recursive: true })).toEqual(before)
   })
 })

@@ -20,9 +20,17 @@ describe.skipIf(whyUnavailable(['cpio', 'openssl']))('the script for a network b
   }
 
   const fileOf = (mac: string, name: string): string =>
-    execFileSync('cpio', ['-i', '--quiet', '--to-stdout', '-F', join(out, 'current/tftp', mac), `netboot/${name}`]).toString()
+    execFileSync('cpio', [
+      '-i',
+      '--quiet',
+      '--to-stdout',
+      '-F',
+      join(out, 'current/tftp', mac),
+      `netboot/${name}`,
+    ]).toString()
   const listed = (): string[] => readFileSync(join(out, 'current/dnsmasq.conf'), 'utf8').match(/(?<=set:listed,).*/g)!
-  const snapshot = (): string => execFileSync('sh', ['-c', 'find . | sort; find . -type f | sort | xargs sha256sum'], { cwd: out }).toString()
+  const snapshot = (): string =>
+    execFileSync('sh', ['-c', 'find . | sort; find . -type f | sort | xargs sha256sum'], { cwd: out }).toString()
 
   beforeAll(async () => {
     server = new Machine()
@@ -34,7 +42,8 @@ describe.skipIf(whyUnavailable(['cpio', 'openssl']))('the script for a network b
   beforeEach(() => {
     out = mkdtempSync(join(server.home, 'boot-'))
     for (const name of ['tftp', 'keys']) mkdirSync(join(out, 'build-first', name), { recursive: true })
-    for (const name of ['vmlinuz', 'image', 'undionly.kpxe', 'snponly.efi']) writeFileSync(join(out, 'build-first/tftp', name), name)
+    for (const name of ['vmlinuz', 'image', 'undionly.kpxe', 'snponly.efi'])
+      writeFileSync(join(out, 'build-first/tftp', name), name)
     writeFileSync(join(out, 'lock'), '')
     symlinkSync('build-first', join(out, 'current'))
   })

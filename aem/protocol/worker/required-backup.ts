@@ -1,6 +1,6 @@
 import { asRoostError, Backoff } from '../../../overlay/index.ts'
 import { PUBLISH_MS_MAX, REPEAT_BACKOFF, shorten, type UnitExit } from '../base/index.ts'
-import { isStopping, reasonOf, type JobContext, type WorkerPorts } from '../ports/index.ts'
+import { reasonOf, type JobContext, type WorkerPorts } from '../ports/index.ts'
 import type { UnitRecord } from './unit-record.ts'
 
 const INCOMPLETE =
@@ -26,7 +26,7 @@ export async function afterBackup(
     try {
       return (await secure(unit.order)) || isPublished ? exit : failed(INCOMPLETE)
     } catch (thrown) {
-      if (isStopping(thrown)) throw thrown
+      // A stalled transfer is cancelled too, so it is `sleep` that ends this loop at a shutdown.
       const isHopeless = asRoostError(thrown).code === 'RESULTS_UNAVAILABLE' || runtime.nowMs >= untilMs
       const isWaitedFor = exit.kind === 'exited' && unit.status.stopping === undefined
       if (isHopeless || !isWaitedFor) return failed(`another machine: ${reasonOf(thrown)}`)

@@ -1,7 +1,15 @@
 import { crc32 } from 'node:zlib'
 import { collect } from '../../../lib/common/streams/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
-import { asRoostError, availabilityOf, BoundedMap, isEphemeral, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
+import {
+  asRoostError,
+  availabilityOf,
+  BoundedMap,
+  isEphemeral,
+  RoostError,
+  Semaphore,
+  type PeerId,
+} from '../../../overlay/index.ts'
 import { submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 import { formsChains, type FolderService, type Piece } from '../folders/index.ts'
@@ -203,7 +211,10 @@ export class BackupSender {
     const extra = follower === undefined || follower === preferred[0] ? [] : [follower]
     const replicas = [...new Set([...extra, ...preferred, ...nodes.list().map(({ id }) => id)])].filter(
       (node) =>
-        node !== self && !isEphemeral(nodes.get(node)) && !groups?.recovery?.retiring.has(node) && (nodes.get(node)?.state ?? 'alive') === 'alive',
+        node !== self &&
+        !isEphemeral(nodes.get(node)) &&
+        !groups?.recovery?.retiring.has(node) &&
+        (nodes.get(node)?.state ?? 'alive') === 'alive',
     )
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
     for (const replica of replicas.slice(0, REPLICAS_TRIED_MAX + extra.length))
@@ -215,7 +226,8 @@ export class BackupSender {
         failure = thrown
       }
     // Nodes of the first release store no backups, so there is nothing to wait for.
-    if (this.#dependencies.requiresBackup || !(failure instanceof RoostError && failure.code === 'ROUTE_NOT_FOUND')) throw failure
+    if (this.#dependencies.requiresBackup || !(failure instanceof RoostError && failure.code === 'ROUTE_NOT_FOUND'))
+      throw failure
   }
 
   #noteStored(group: readonly Pending[]): void {

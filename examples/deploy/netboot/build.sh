@@ -61,7 +61,7 @@ check_arguments() {
   done
   [[ ! -e $out || -e $out/lock || -z $(ls -A "$out") ]] || fail "$out holds other files" 'name a new or empty directory'
   if [ -n "$package" ]; then
-    [ "$(dpkg-deb --show --showformat '${Package} ${Architecture}' "$package")" = 'roost amd64' ] ||
+    [ "$(dpkg-deb --field "$package" Package Architecture)" = $'Package: roost\nArchitecture: amd64' ] ||
       fail "--package: $package is not roost's Debian package for amd64"
   else
     [ -z "$include" ] || fail '--include needs --package, because it changes the image'

@@ -123,7 +123,9 @@ async function chooseDeputies(
 ): Promise<TicketContact[]> {
   const { view } = vo.roster
   const alive = new Map(
-    discovery.list().flatMap((node) => (node.state === 'alive' && !isEphemeral(node) ? [[node.id, node.addresses]] : [])),
+    discovery
+      .list()
+      .flatMap((node) => (node.state === 'alive' && !isEphemeral(node) ? [[node.id, node.addresses]] : [])),
   )
   const isRelayed = ({ addresses }: TicketContact): number => Number(addresses[0]?.includes('/p2p-circuit'))
   const candidates = [...view.nodes.keys()]

@@ -56,7 +56,10 @@ export async function describeNode(earlier: Connected, cleanups: AsyncDisposable
 
 async function openAvailability(earlier: Connected, cleanups: AsyncDisposableStack): Promise<OwnAvailability> {
   const { options, log, data, runtime, isClient } = earlier
-  const availability = new OwnAvailability({ path: data.file('availability.json'), runtime, log, isEphemeral: options.ephemeral }, options.availability)
+  const availability = new OwnAvailability(
+    { path: data.file('availability.json'), runtime, log, isEphemeral: options.ephemeral },
+    options.availability,
+  )
   if (options.chosenAvailability) await availability.choose(options.chosenAvailability)
   cleanups.defer(() => availability.save())
   if (isClient) return availability

@@ -214,3 +214,12 @@ describe('text that looks like a number', () => {
     })
   })
 })
+
+test('`ephemeral` overrides what would keep data here, says so, and leaves the rest', async () => {
+  write('ephemeral: true\nplugins: { aem: { cores: 2, resultStore: 1GiB }, xfs: false }\n')
+  const warnings: string[] = []
+  const { availability, plugins } = await settings({ warn: (text) => warnings.push(text) })
+  expect(availability).toBe('sometimes')
+  expect(plugins).toEqual({ aem: { cores: 2, freeze: 0, resultStore: 0, requireBackup: true } })
+  expect(warnings).toEqual(['plugins.aem.resultStore is 0 instead, because this machine is ephemeral'])
+})

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { deriveKey, pemOf } from '../../../node/keys/index.ts'
 import { parseTicket } from '../../../overlay/index.ts'
+import { buildRelease, THIRD_RELEASE } from '../../compat/release.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { gridOf, stablePort } from '../../support/machines.ts'
 import { shareDirectory } from '../../support/shared-directory.ts'
@@ -46,7 +47,11 @@ async function boot(server: Machine, ticket: string, { number = 1, config = '' }
 
 async function untilEnded(server: Machine, id: string): Promise<string> {
   let state = ''
-  await until('the job ends', async () => /done|failed|lost/.test((state = (await server.ask(`/aem/jobs/${id}`)).state)), 120_000)
+  await until(
+    'the job ends',
+    async () => /done|failed|lost/.test((state = (await server.ask(`/aem/jobs/${id}`)).state)),
+    120_000,
+  )
   return state
 }
 
@@ -66,7 +71,8 @@ test('it holds no replica, file, backup or ticket, so the grid works on after it
 
   expect((await server.ask(`/aem/jobs/${id}`)).copies).toBe(1)
   expect(parseTicket(await invite(server)).deputies ?? []).toEqual([])
-  const namesIn = (path: string): string[] => (existsSync(path) ? readdirSync(path, { recursive: true }).map(String) : [])
+  const namesIn = (path: string): string[] =>
+    existsSync(path) ? readdirSync(path, { recursive: true }).map(String) : []
   const serverId = (await server.ask('/status')).id
   for (const pc of pcs) {
     expect((await pc.ask('/node/replicas', {})).replicas).toEqual([])
@@ -75,7 +81,9 @@ test('it holds no replica, file, backup or ticket, so the grid works on after it
     expect(namesIn(join(pc.dataDir, 'audit')).filter((name) => name.includes(serverId))).toEqual([])
     expect(await pc.json('node', 'availability')).toMatchObject({ kind: 'sometimes' })
   }
-  expect(await pcs[0].run('node', 'availability', 'always')).toMatchObject({ stderr: expect.stringContaining('is ephemeral') })
+  expect(await pcs[0].run('node', 'availability', 'always')).toMatchObject({
+    stderr: expect.stringContaining('is ephemeral'),
+  })
 
   await Promise.all(pcs.map((pc) => pc.end()))
   await server.untilAlive(1)
@@ -98,7 +106,10 @@ test('it is the same node at every boot, applies its profile again, and leaves a
   for (const used of [ticket, ticket, ticket, renewed]) {
     const pc = await boot(server, used)
     await pc.json('fleet', 'enroll', '--yes')
-    await until('the PC has its profile', async () => (await server.run('find', 'Room == "b12" && Name == "pc1"')).status === 0)
+    await until(
+      'the PC has its profile',
+      async () => (await server.run('find', 'Room == "b12" && Name == "pc1"')).status === 0,
+    )
     jobs.push((await server.json('run', '--detach', ...ON_PC, '--', 'echo', `night ${jobs.length}`)).id)
     expect(await untilEnded(server, jobs.at(-1)!)).toBe('done')
     await until('the audit log is whole', async () => (await server.run('vo', 'audit', '--verify')).status === 0)
@@ -118,7 +129,17 @@ test('the results of a job and of each element survive a power cut at the moment
   const pc = await boot(server, ticket)
   const large = await server.json('run', '--detach', ...ON_PC, '--', 'sh', '-c', 'head -c 120M /dev/urandom >large')
   expect(await untilEnded(server, large.id)).toBe('done')
-  const array = await server.json('run', '--detach', ...ON_PC, '--array', '1-60', '--', 'sh', '-c', 'echo $ROOST_ARRAY_INDEX >out')
+  const array = await server.json(
+    'run',
+    '--detach',
+    ...ON_PC,
+    '--array',
+    '1-60',
+    '--',
+    'sh',
+    '-c',
+    'echo $ROOST_ARRAY_INDEX >out',
+  )
   expect(await untilEnded(server, array.id)).toBe('done')
   await pc.end()
   await server.untilAlive(1)
@@ -127,7 +148,9 @@ test('the results of a job and of each element survive a power cut at the moment
   await server.json('get', large.id, '--all', '--to', target)
   expect(readFileSync(join(target, 'large')).length).toBe(120 * 2 ** 20)
   await server.json('get', array.id, '--all', '--to', target)
-  const outputs = readdirSync(target, { recursive: true }).map(String).filter((name) => name.endsWith('/out'))
+  const outputs = readdirSync(target, { recursive: true })
+    .map(String)
+    .filter((name) => name.endsWith('/out'))
   expect(new Set(outputs.map((name) => readFileSync(join(target, name), 'utf8'))).size).toBe(60)
 })
 
@@ -161,6 +184,22 @@ test('a job that only such machines match is not awaited, and moves to the next 
   await first.end()
   await boot(server, ticket, { number: 2 })
   expect(await untilEnded(server, id)).toBe('done')
+})
+
+test('a server of release 0.3 gets its results, and cannot give it a replica', async () => {
+  const server = new Machine({ ROOST_NAME: 'n1' })
+  machines.push(server)
+  server.install(buildRelease(THIRD_RELEASE).entry)
+  await server.up()
+  const pc = await boot(server, await invite(server))
+  const { id } = await server.json('run', '--detach', ...ON_PC, '--', 'echo', 'hello')
+  expect(await untilEnded(server, id)).toBe('done')
+  await server.json('fs', 'mk', 'lab')
+  expect((await pc.ask('/node/replicas', {})).replicas).toEqual([])
+  await pc.end()
+  await server.untilAlive(1)
+  await server.json('fs', 'mkdir', 'lab:/morning')
+  expect((await server.run('logs', id)).stdout).toBe('hello\n')
 })
 
 test('it refuses to create a grid, to join as a member, and to become ephemeral after it has joined', async () => {
