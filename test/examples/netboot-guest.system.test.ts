@@ -1,5 +1,5 @@
-// Builds the image of examples/deploy/netboot, and boots a QEMU guest from it over PXE: with a BIOS, and after a power
-// cut with UEFI. The network is made of namespaces: a router with the site's DHCP server, the boot server and the PC.
+// Builds the image of examples/deploy/netboot, and boots a QEMU guest from it over PXE: with UEFI, and after a power
+// cut with a BIOS. The network is made of namespaces: a router with the site's DHCP server, the boot server and the PC.
 // The build downloads Debian. To keep the image between runs, name a directory in ROOST_TEST_NETBOOT.
 import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { hash, randomBytes } from 'node:crypto'
@@ -37,7 +37,7 @@ const isUnavailable =
 describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HANG_MS }, () => {
   const children: ChildProcess[] = []
   let internet: TestInternet, pc: TestHost, server: Machine
-  let dir: string, deb: string, out: string, diskHash: string, first: { id: string; job: string }
+  let dir: string, out: string, diskHash: string, first: { id: string; job: string }
   const readDiskHash = (): string => hash('sha256', readFileSync(join(dir, 'disk')))
 
   function start({ through }: TestHost, ...command: string[]) {
@@ -50,6 +50,29 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
         if (process.env['ROOST_TEST_NETBOOT']) process.stderr.write(data)
       })
     return program
+  }
+
+  async function buildPackage(): Promise<string> {
+    await run(process.execPath, ['scripts/package/main.ts', '--fast', '--out', dir], { cwd: ROOT })
+    return join(
+      dir,
+      readdirSync(dir).find((name) => name.endsWith('.deb'))!,
+    )
+  }
+
+  /** Lifts systemd's time limits, because the emulated PC is up to a hundred times slower than a real one. */
+  function allowForEmulation(): void {
+    const settings = {
+      roost: 'TimeoutStartSec=infinity\nWatchdogSec=0',
+      'roost-netboot': 'KillMode=process\nRestartSec=1',
+    }
+    for (const [unit, text] of Object.entries(settings)) {
+      mkdirSync(join(dir, `etc/systemd/system/${unit}.service.d`), { recursive: true })
+      writeFileSync(join(dir, `etc/systemd/system/${unit}.service.d/slow.conf`), `[Service]\n${text}\n`)
+    }
+    const [archive, script] = [LISTED.replaceAll(':', '-'), 'boot.ipxe'].map((name) => join(out, 'current/tftp', name))
+    execFileSync('sh', ['-c', 'find etc | cpio --quiet --create --format=newc >>"$0"', archive], { cwd: dir })
+    writeFileSync(script, readFileSync(script, 'utf8').replace(' quiet ', ' quiet mitigations=off '))
   }
 
   function build(...more: string[]): Promise<unknown> {
@@ -80,9 +103,12 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
     return guest
   }
 
-  /** Waits for the profile's label, which is set last, and runs a job that needs the profile's file. */
+  /** Waits for the profile's label, and runs a job that needs the profile's file. */
   async function runJob(): Promise<string> {
-    const hasProfile = async (): Promise<boolean> => (await server.run('find', 'Room == "b12"')).stdout.includes('pc-1')
+    const hasProfile = async (): Promise<boolean> =>
+      (await server.ask('/nodes')).nodes.some(
+        ({ name, state, attributes }) => name === 'pc-1' && state === 'alive' && attributes.Room === 'b12',
+      )
     await until('the PC has applied its profile', hasProfile, HANG_MS)
     const command = 'cat /etc/classroom; ls /sys/block | wc -l; echo computed >result.txt'
     const { id } = await server.json('run', '--detach', '--where', 'NetworkBoot', '--', 'sh', '-c', command)
@@ -130,12 +156,10 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
 
     out = process.env['ROOST_TEST_NETBOOT'] ?? join(dir, 'boot')
     writeFileSync(join(dir, 'macs'), `${LISTED} pc-1\n`)
-    await run(process.execPath, ['scripts/package/main.ts', '--fast', '--out', dir], { cwd: ROOT })
-    deb = join(
-      dir,
-      readdirSync(dir).find((name) => name.endsWith('.deb'))!,
-    )
-    await build(...(existsSync(join(out, 'current')) ? [] : ['--package', deb]))
+    // A kept directory has the ticket of another grid.
+    rmSync(join(out, 'current/ticket-id'), { force: true })
+    await build(...(existsSync(join(out, 'current')) ? [] : ['--package', await buildPackage()]))
+    allowForEmulation()
 
     const dnsmasq = ['dnsmasq', '--keep-in-foreground', '--log-facility=-', '--pid-file']
     const servers = [
@@ -164,7 +188,7 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
   })
 
   test('joins, applies its profile, and runs a job whose results survive a power cut', async () => {
-    const guest = await boot(LISTED, 'BIOS', /pc-1 has joined the grid/)
+    const guest = await boot(LISTED, 'UEFI', /snponly\.efi[^]*pc-1 has joined the grid/)
     const job = await runJob()
     await kill(guest.child)
     await until('the PC is missed', async () => (await server.ask('/status')).nodes.alive === 1, HANG_MS)
@@ -172,8 +196,8 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
     first = { id: (await listPcs())[0]!, job }
   })
 
-  test('is the same machine on the next night, with UEFI, and has not touched its disk', async () => {
-    await boot(LISTED, 'UEFI', /snponly\.efi[^]*pc-1 has joined the grid/)
+  test('is the same machine on the next night, with a BIOS, and has not touched its disk', async () => {
+    await boot(LISTED, 'BIOS', /pc-1 has joined the grid/)
     await expectResults(await runJob())
     await expectResults(first.job)
     expect(await listPcs()).toEqual([first.id])
@@ -182,7 +206,7 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
 
   test('keeps its files if a later build fails', async () => {
     const before = readdirSync(out, { recursive: true })
-    await expect(build('--package', deb, '--include', 'no-such-package')).rejects.toThrow(
+    await expect(build('--package', await buildPackage(), '--include', 'no-such-package')).rejects.toThrow(
       'the image could not be built',
     )
     expect(readdirSync(out, { recursive: true })).toEqual(before)
