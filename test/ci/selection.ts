@@ -26,6 +26,7 @@ export const ALSO_COVERED: Readonly<Record<string, string>> = {
     '{package*.json,roost,plugin.ts,scripts/*.{sh,ts},scripts/{build,package}/**,{node/net/library,examples/plugin,test/package}/**}',
   'test/discovery-package.*':
     '{package*.json,scripts/bundle.ts,docs/reference/discovery.md,{scripts/build,examples/discovery,node/net,node/keys}/**}',
+  'test/examples/*': 'examples/deploy/netboot/*',
   'test/aem/{isolation,mounts}/**': 'aem/{execution,service/isolation}/**',
   'test/aem/{data,service}/{folders,results,staging}/*': 'aem/{data,execution,service}/{folders,results,staging}/**',
   'test/aem/programs/**': '{examples/training/**,aem/execution/rendezvous.ts,aem/commands/{interactive,slurm}/*}',

@@ -120,7 +120,7 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
   async function expectResults(job: string): Promise<void> {
     expect(await server.run('logs', job)).toMatchObject({ status: 0, stdout: 'from the profile\n0\n' })
     const target = mkdtempSync(join(dir, 'results-'))
-    expect(await server.runWith({ cwd: target }, 'get', job)).toMatchObject({ status: 0 })
+    expect(await server.runWith({ cwd: target }, 'get', job, '--all')).toMatchObject({ status: 0 })
     expect(readFileSync(join(target, 'result.txt'), 'utf8')).toBe('computed\n')
   }
 
