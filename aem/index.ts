@@ -41,6 +41,7 @@ export const plugin: Plugin = {
     'memoryBytes',
     'mounts',
     'preempt',
+    'requireBackup',
     'resultBackup',
     'resultStore',
     'shared',
