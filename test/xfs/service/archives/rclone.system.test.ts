@@ -92,6 +92,9 @@ describe.skipIf(!hasCondaPackages('garage', 'rclone', 'cryptography') || !canMou
       expect(await text(await sendS3(key, request))).toContain('<Code>InvalidObjectState</Code>')
     for (const command of ['export lab:/tree out.tar', 'cp lab:/tree/large lab:/copy', 'get -r lab:/tree got'])
       expect((await machine.run('fs', ...command.split(' '))).stderr).toMatch(/is archived.*roost fs recall/)
+    // The copy goes on past a freed file.
+    const { status, stderr } = await machine.run('fs', 'sync', 'lab:/tree/', 'synced')
+    expect([status === 0, stderr.match(/\(FILE_ARCHIVED\)/g)?.length]).toEqual([false, ODD_NAMES.length + 2])
   })
 
   test('recalls the same bytes, apart from a file that was overwritten', async () => {
