@@ -1,6 +1,6 @@
 import { closeSync, openSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
-import { RoostError, shape, type ShapeOf } from '../../../overlay/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
 import {
   keptFrom,
   SandboxResults,
@@ -12,14 +12,8 @@ import {
 } from '../../execution/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
 import { OUTPUT_STREAMS, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
-import {
-  ENTRIES_COUNT_MAX,
-  readRange,
-  resultEntry,
-  sha256Of,
-  type FileEntry,
-  type ResultEntry,
-} from '../../data/results/index.ts'
+import { readRange, sha256Of, type FileEntry, type ResultEntry } from '../../data/results/index.ts'
+import { decodeIndex, encodeIndex, type BackupHeader } from './backup-index.ts'
 
 /**
  * The backup of a finished unit is one file: a 32-bit length, an index in JSON, stdout, stderr, and the contents of the
@@ -28,32 +22,11 @@ import {
 
 const LENGTH_BYTES = 4
 const INDEX_BYTES_MAX = 64 * 1024 ** 2
-/** Changes, declared outputs and the reports of what was skipped. */
-export const INDEX_ENTRIES_MAX = 2 * ENTRIES_COUNT_MAX + 1_000
-
-export const logRange = shape.record({ from: shape.integer(), to: shape.integer() })
-
-const backupIndex = shape.record({
-  owner: shape.peerId,
-  /** What `roost get` needs to know if the job's log is lost too. */
-  job: shape.record({
-    hasFolder: shape.boolean,
-    outputs: shape.list(shape.text(4_096), 10_000),
-    unitsCount: shape.integer(),
-    elementsCount: shape.integer(),
-    endedAtMs: shape.integer(),
-  }),
-  stdout: logRange,
-  stderr: logRange,
-  entries: shape.list(resultEntry, INDEX_ENTRIES_MAX),
-})
-
-type BackupIndex = ShapeOf<typeof backupIndex>
 
 export interface PackedBackup {
   readonly bytes: number
   /** Where the logs start in the backup, and what it has of each. */
-  readonly logs: Pick<BackupIndex, OutputStream> & { readonly offset: number }
+  readonly logs: Pick<BackupHeader, OutputStream> & { readonly offset: number }
   /** The files whose contents follow the logs. */
   readonly files: readonly FileEntry[]
   /** Whether the unit wrote neither output nor files. */
@@ -129,8 +102,8 @@ async function pack(
     log.from = Math.max(log.from, log.to - left)
     left -= log.to - log.from
   }
-  const index: BackupIndex = { ...describeJob(order), ...logs, entries }
-  const head = Buffer.from(' '.repeat(LENGTH_BYTES) + JSON.stringify(index))
+  const index = encodeIndex({ ...describeJob(order), ...logs }, entries)
+  const head = Buffer.concat([Buffer.alloc(LENGTH_BYTES), ...index])
   head.writeUInt32BE(head.length - LENGTH_BYTES)
   return {
     bytes: head.length + bytesMax - left,
@@ -142,7 +115,8 @@ async function pack(
       yield head
       for (const stream of OUTPUT_STREAMS.filter((name) => logs[name].to > 0))
         yield* readLog(stream, logs[stream].from, logs[stream].to)
-      for (const { name, bytes } of files) yield* results().read(name, bytes)
+      let opened: UnitResults | undefined
+      for (const { name, bytes } of files) yield* (opened ??= results()).read(name, bytes)
     },
   }
 }
@@ -166,9 +140,15 @@ async function fitFiles(results: UnitResults, bytesMax: number): Promise<ResultE
   const entries = await results.entries()
   const hashes = new Map<string, string | Error>()
   const slice = new TimeSlice()
+  const files = storedFiles(entries)
+  const omitted = new Set<FileEntry>()
   let left = bytesMax
-  for (const { name, bytes } of storedFiles(entries).sort((one, other) => one.bytes - other.bytes)) {
-    if ((left -= bytes) < 0) break
+  for (const file of files.toSorted((one, other) => one.bytes - other.bytes)) {
+    left -= file.bytes
+    if (left < 0) omitted.add(file)
+  }
+  // Files are read sooner in the order of their directories.
+  for (const { name, bytes } of files.filter((file) => !omitted.has(file))) {
     hashes.set(name, await sha256Of(results.read(name, bytes)).catch((error: Error) => error))
     if (slice.isOver) await slice.next()
   }
@@ -183,70 +163,105 @@ export function withHash(entry: FileEntry, hash: string | Error | undefined): Re
 
 /** Returns the files whose contents are stored. A file that is both changed and declared is stored once. */
 function storedFiles(entries: readonly ResultEntry[]): FileEntry[] {
-  const files = entries.filter((entry): entry is FileEntry => entry.type === 'file' && !entry.isOmitted)
-  return [...new Map(files.map((file) => [file.name, file])).values()]
+  const files = new Map<string, FileEntry>()
+  for (const entry of entries) if (isStored(entry)) files.set(entry.name, entry)
+  return [...files.values()]
+}
+
+function isStored(entry: ResultEntry): entry is FileEntry {
+  return entry.type === 'file' && !entry.isOmitted
 }
 
 /** Yields exactly this range of a backup, or throws. */
 export type ReadBackup = (offset: number, bytes: number) => AsyncIterable<Uint8Array>
 
-/** Reads a backup that another node sent. */
+/** The positions of the stored files in a backup's order, and their sizes. */
+interface FileTable {
+  readonly positions: Map<string, number>
+  readonly sizes: number[]
+}
+
+/** Reads a backup that another node sent. Of its index, it keeps in memory only where each file is. */
 export class BackupFile implements UnitResults {
   readonly owner: string
-  readonly job: BackupIndex['job']
+  readonly job: BackupHeader['job']
   readonly #read: ReadBackup
-  readonly #index: BackupIndex
+  readonly #header: BackupHeader
+  readonly #indexBytes: number
   readonly #logOffsets: Readonly<Record<OutputStream, number>>
-  readonly #files = new Map<string, { readonly offset: number; readonly bytes: number }>()
+  readonly #positions: ReadonlyMap<string, number>
+  /** Where each file starts, and where the last one ends. */
+  readonly #offsets: Float64Array
 
-  private constructor(read: ReadBackup, index: BackupIndex, start: number) {
-    const { owner, job, stdout, stderr, entries } = index
+  private constructor(read: ReadBackup, header: BackupHeader, indexBytes: number, { positions, sizes }: FileTable) {
+    const { owner, job, stdout, stderr } = header
+    const start = LENGTH_BYTES + indexBytes
     this.owner = owner
     this.job = job
     this.#read = read
-    this.#index = index
+    this.#header = header
+    this.#indexBytes = indexBytes
     this.#logOffsets = { stdout: start, stderr: start + stdout.to - stdout.from }
-    let offset = this.#logOffsets.stderr + stderr.to - stderr.from
-    for (const { name, bytes } of storedFiles(entries)) {
-      this.#files.set(name, { offset, bytes })
-      offset += bytes
-    }
+    this.#positions = positions
+    const offsets = (this.#offsets = new Float64Array(sizes.length + 1))
+    offsets[0] = this.#logOffsets.stderr + stderr.to - stderr.from
+    sizes.forEach((bytes, at) => (offsets[at + 1] = offsets[at]! + bytes))
   }
 
   /** Opens a file by its path, or a backup that may still be arriving. */
   static async open(source: string | ReadBackup): Promise<BackupFile> {
     const read: ReadBackup = typeof source === 'string' ? (offset, bytes) => readExactly(source, offset, bytes) : source
+    const table: FileTable = { positions: new Map(), sizes: [] }
+    const add = (entry: ResultEntry): void => {
+      if (!isStored(entry)) return
+      const at = table.positions.get(entry.name) ?? table.sizes.length
+      table.positions.set(entry.name, at)
+      table.sizes[at] = entry.bytes
+    }
     try {
       const length = (await buffer(read(0, LENGTH_BYTES))).readUInt32BE()
-      const text = await buffer(read(LENGTH_BYTES, Math.min(length, INDEX_BYTES_MAX)))
-      return new BackupFile(read, backupIndex(JSON.parse(text.toString()), 'backup'), LENGTH_BYTES + length)
+      const header = await decodeIndex(read(LENGTH_BYTES, Math.min(length, INDEX_BYTES_MAX)), add)
+      return new BackupFile(read, header, length, table)
     } catch (cause) {
-      throw new RoostError('RESULTS_UNAVAILABLE', 'the backup of the unit is damaged', { cause })
+      throw damaged(cause)
     }
   }
 
   async entries(): Promise<readonly ResultEntry[]> {
-    return this.#index.entries
+    const entries: ResultEntry[] = []
+    const index = this.#read(LENGTH_BYTES, Math.min(this.#indexBytes, INDEX_BYTES_MAX))
+    await decodeIndex(index, (entry) => entries.push(entry)).catch((cause: unknown) => Promise.reject(damaged(cause)))
+    return entries
   }
 
   /** Returns the size of a file, if its contents are stored. */
   sizeOf(name: string): number | undefined {
-    return this.#files.get(name)?.bytes
+    return this.#locate(name)?.bytes
   }
 
   read(name: string, bytes: number): AsyncIterable<Uint8Array> {
-    const file = this.#files.get(name)
+    const file = this.#locate(name)
     if (!file) throw new RoostError('RESULTS_UNAVAILABLE', `${JSON.stringify(name)} is not in the backup`)
     return this.#read(file.offset, Math.min(bytes, file.bytes))
   }
 
   /** Yields a log from an offset. If that part did not fit, the error's `data.from` is the first stored offset. */
   log(stream: OutputStream, offset: number): AsyncIterable<Uint8Array> {
-    const { from, to } = this.#index[stream]
+    const { from, to } = this.#header[stream]
     if (offset >= from) return this.#read(this.#logOffsets[stream] + offset - from, to - offset)
     const message = `the unit's node is unavailable or has deleted its files, and ${stream} was too large for the backup`
     throw new RoostError('RESULTS_UNAVAILABLE', `${message}: its first ${from} bytes are missing`, { data: { from } })
   }
+
+  #locate(name: string): { readonly offset: number; readonly bytes: number } | undefined {
+    const at = this.#positions.get(name)
+    if (at === undefined) return undefined
+    return { offset: this.#offsets[at]!, bytes: this.#offsets[at + 1]! - this.#offsets[at]! }
+  }
+}
+
+function damaged(cause: unknown): RoostError {
+  return new RoostError('RESULTS_UNAVAILABLE', 'the backup of the unit is damaged', { cause })
 }
 
 async function* readExactly(path: string, offset: number, bytes: number): AsyncGenerator<Uint8Array, void, void> {
@@ -264,7 +279,7 @@ async function* readExactly(path: string, offset: number, bytes: number): AsyncG
 }
 
 /** Returns what a reader of a unit's results needs to know about its job. */
-export function describeJob(order: UnitOrder): Pick<BackupIndex, 'owner' | 'job'> {
+export function describeJob(order: UnitOrder): Pick<BackupHeader, 'owner' | 'job'> {
   const job = {
     hasFolder: Boolean(order.folder?.here),
     outputs: order.outputs,

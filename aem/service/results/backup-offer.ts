@@ -5,7 +5,8 @@ import { shape, type ShapeOf } from '../../../overlay/index.ts'
 import { OUTPUT_STREAMS } from '../../protocol/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
 import { PIECE_BYTES, referToInputs, type InputChunks, type Piece } from '../folders/index.ts'
-import { logRange, type PackedBackup } from './backup-file.ts'
+import type { PackedBackup } from './backup-file.ts'
+import { logRange } from './backup-index.ts'
 
 /**
  * A worker offers a backup, and the holder reads it, saying what it has already. The holder answers the offer once the

@@ -14,8 +14,10 @@ import {
 } from '../../protocol/index.ts'
 import { encodeFiles, sha256Of, type FileRequest, type ListLine, type ListRequest } from '../../data/results/index.ts'
 import { decodeStatement, type ReadAccess, type Reading } from '../http/index.ts'
-import { BackupFile, withHash, type ReadBackup } from './backup-file.ts'
+import { withHash, type BackupFile, type ReadBackup } from './backup-file.ts'
+import type { Arrival } from './backup-receiver.ts'
 import type { BackupStore } from './backup-store.ts'
+import { OpenBackups } from './open-backups.ts'
 
 /** A request for the results of one job, with the owner's signed read request or the submission of a later job. */
 export interface ResultCall extends Reading {
@@ -41,6 +43,7 @@ export class HeldResults {
   readonly #dependencies: HeldResultsDependencies
   /** The owner that each call has proved to act for. A long transfer outlasts the signature that started it. */
   readonly #verified = new WeakMap<ResultCall, string>()
+  readonly #backups = new OpenBackups()
 
   constructor(dependencies: HeldResultsDependencies) {
     this.#dependencies = dependencies
@@ -105,15 +108,15 @@ export class HeldResults {
     const { store } = this.#dependencies
     const stored = await store.get(node, unitId)
     if (!stored) throw new RoostError('UNIT_NOT_FOUND', `this node has no backup of unit ${unitId}`)
-    const backup = await BackupFile.open(store.pathOf(stored))
+    const backup = await this.#backups.open(stored, store.pathOf(stored))
     this.#requireReader(unitId, backup.owner, call)
     return backup
   }
 
   /** Opens a backup that may still be arriving. Throws `DENIED`. */
-  async arriving(unitId: UnitId, read: ReadBackup, call: ResultCall): Promise<BackupFile> {
-    const backup = await BackupFile.open(read)
-    this.#requireReader(unitId, backup.owner, call)
+  async arriving(arrival: Arrival, read: ReadBackup, call: ResultCall): Promise<BackupFile> {
+    const backup = await this.#backups.open(arrival, read)
+    this.#requireReader(arrival.unitId, backup.owner, call)
     return backup
   }
 

@@ -173,7 +173,7 @@ export class RemoteResults {
       const wantedBytes = wanted.reduce((sum, { bytes }) => sum + bytes, 0)
       // A request of its own would share the link with the backup, and so take twice its time.
       if (!arrival || arrival.bytes - arrival.writtenBytes > 2 * wantedBytes) continue
-      const opening = held.arriving(unitId, (offset, bytes) => receiver.read(arrival, offset, bytes), call)
+      const opening = held.arriving(arrival, (offset, bytes) => receiver.read(arrival, offset, bytes), call)
       backups.set(unitId, await opening.catch(() => undefined))
     }
     return backups
