@@ -1,10 +1,12 @@
 import { closeSync, constants, existsSync, fstatSync, openSync, readlinkSync, realpathSync } from 'node:fs'
-import { join, resolve, sep } from 'node:path'
+import { basename, join, resolve, sep } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
-import { diskPath, readTarget } from '../../data/folders/index.ts'
+import { isSafeName } from '../../data/disk/index.ts'
+import { diskPath, parentOf, readTarget } from '../../data/folders/index.ts'
 
 /** Without /proc there is no isolation, and units can read whatever the daemon can. */
 const HAS_PROC = existsSync('/proc/self/fd')
+const READ = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
 
 /**
  * Opens a regular file below `root` and returns its descriptor. Throws `RECORD_NOT_FOUND` for anything else, even if a
@@ -15,7 +17,7 @@ export function openWithin(root: string, name: string): number {
   try {
     const file = realpathSync.native(resolve(root, name))
     if (file.startsWith(join(realpathSync.native(root), sep))) {
-      const fd = openSync(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+      const fd = openSync(file, READ)
       if (fstatSync(fd).isFile() && (!HAS_PROC || readlinkSync(`/proc/self/fd/${fd}`) === file)) return fd
       closeSync(fd)
     }
@@ -24,6 +26,50 @@ export function openWithin(root: string, name: string): number {
     reason = code === 'ENOENT' ? 'the file no longer exists' : `the file cannot be read (${code})`
   }
   throw new RoostError('RECORD_NOT_FOUND', reason)
+}
+
+/**
+ * Opens many files like `openWithin`. Resolving a path costs more than reading a small file, so the files of one
+ * directory share that work until the event loop turns.
+ */
+export class FileOpener {
+  readonly #root: string
+  #last: { readonly name: string; readonly directory: ReturnType<typeof openDirectoryWithin> } | undefined
+  #closing: NodeJS.Immediate | undefined
+
+  constructor(root: string) {
+    this.#root = root
+  }
+
+  open(name: string): number {
+    return (HAS_PROC && isSafeName(name) ? this.#openPlain(name) : undefined) ?? openWithin(this.#root, name)
+  }
+
+  /** Opens a regular file that has no link in its path. */
+  #openPlain(name: string): number | undefined {
+    try {
+      const fd = openSync(`${this.#pathTo(parentOf(name))}/${basename(name)}`, READ)
+      if (fstatSync(fd).isFile()) return fd
+      closeSync(fd)
+    } catch {
+      // `openWithin` follows the links that are allowed, and reports anything else.
+    }
+    return undefined
+  }
+
+  #pathTo(name: string): string {
+    if (this.#last?.name === name) return this.#last.directory.path
+    this.#close()
+    this.#last = { name, directory: openDirectoryWithin(this.#root, name) }
+    this.#closing = setImmediate(() => this.#close())
+    return this.#last.directory.path
+  }
+
+  #close(): void {
+    clearImmediate(this.#closing)
+    this.#last?.directory[Symbol.dispose]()
+    this.#last = undefined
+  }
 }
 
 /**

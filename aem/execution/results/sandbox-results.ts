@@ -5,7 +5,7 @@ import { ENTRIES_COUNT_MAX, readRange, type ResultEntry } from '../../data/resul
 import { listOutputs } from '../staging/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { contentsOf, differenceOf, isCache } from './changes.ts'
-import { openWithin } from './open-within.ts'
+import { FileOpener } from './open-within.ts'
 import type { Selector } from './selector.ts'
 
 /** The results of one unit, in its sandbox or in a backup. */
@@ -21,11 +21,13 @@ export class SandboxResults implements UnitResults {
   readonly owner: string
   readonly #order: UnitOrder
   readonly #directory: UnitDirectory
+  readonly #opener: FileOpener
 
   constructor(order: UnitOrder, directory: UnitDirectory) {
     this.owner = order.owner
     this.#order = order
     this.#directory = directory
+    this.#opener = new FileOpener(directory.work)
   }
 
   async entries(selector?: Selector): Promise<readonly ResultEntry[]> {
@@ -45,7 +47,7 @@ export class SandboxResults implements UnitResults {
   }
 
   async *read(name: string, bytes: number): AsyncGenerator<Uint8Array, void, void> {
-    const fd = openWithin(this.#directory.work, name)
+    const fd = this.#opener.open(name)
     try {
       yield* readRange(fd, 0, bytes)
     } finally {
