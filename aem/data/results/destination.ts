@@ -99,6 +99,7 @@ export class Destination {
     const hash = createHash('sha256')
     let file: { readonly path: string; readonly fd: number } | undefined
     let failure: unknown
+    let isMoved = false
     const open = (): NonNullable<typeof file> => {
       const path = this.#temporaryFor(name)
       return { path, fd: fs.openSync(path, 'wx', 0o600) }
@@ -114,12 +115,15 @@ export class Destination {
       },
       commit: async () => {
         if (failure !== undefined) throw failure
-        setAttributes((file ??= open()).path, entry)
-        return this.#place(name, entry, hash.digest('hex'), file.path)
+        file ??= open()
+        setAttributes(file.fd, entry)
+        const placement = await this.#place(name, entry, hash.digest('hex'), file.path)
+        isMoved = placement.outcome === 'written'
+        return placement
       },
       discard: () => {
         if (file === undefined) return
-        fs.rmSync(file.path, { force: true })
+        if (!isMoved) fs.rmSync(file.path, { force: true })
         fs.closeSync(file.fd)
       },
     }
@@ -185,7 +189,7 @@ export class Destination {
     const { policy } = this.#options
     for (const name of this.#candidates(policy.divert?.(wanted) ?? wanted)) {
       const path = join(this.root, name)
-      const local = await this.inspect(name)
+      const local = fs.lstatSync(path, OPTIONAL) && (await this.inspect(name))
       if (local?.digest === '') continue
       const decision = local ? policy.decide(local, entry) : 'replace'
       if (local?.digest === digest) {
@@ -196,7 +200,7 @@ export class Destination {
       }
       if (decision === 'keep') return { name, outcome: 'unchanged' }
       // Hashing takes time, during which the user may have saved the file.
-      if (decision === 'conflict' || fs.lstatSync(path, OPTIONAL)?.ctimeMs !== local?.stats.ctimeMs) continue
+      if (decision === 'conflict' || (local && fs.lstatSync(path, OPTIONAL)?.ctimeMs !== local.stats.ctimeMs)) continue
       if (temporary !== undefined) {
         if (local && decision === 'set-aside') policy.setAside?.(local)
         fs.renameSync(temporary, path)
@@ -253,12 +257,18 @@ function* alternativesTo(name: string, suffix: string): Generator<string, never,
   for (let count = 1; ; count++) yield withSuffix(name, count === 1 ? suffix : `${suffix}-${count}`)
 }
 
-function setAttributes(path: string, { mode, mtimeMs }: FileEntry): void {
+function setAttributes(file: string | number, { mode, mtimeMs }: FileEntry): void {
   const nowMs = Date.now()
+  // A worker's clock may be ahead, and build tools object to files from the future.
+  const [accessS, modificationS] = [nowMs / 1_000, Math.min(mtimeMs, nowMs) / 1_000]
   try {
-    fs.chmodSync(path, safeMode(mode))
-    // A worker's clock may be ahead, and build tools object to files from the future.
-    fs.utimesSync(path, nowMs / 1_000, Math.min(mtimeMs, nowMs) / 1_000)
+    if (typeof file === 'number') {
+      fs.fchmodSync(file, safeMode(mode))
+      fs.futimesSync(file, accessS, modificationS)
+    } else {
+      fs.chmodSync(file, safeMode(mode))
+      fs.utimesSync(file, accessS, modificationS)
+    }
   } catch (thrown) {
     // Some file systems, such as FAT and many network shares, have no modes.
     if (!['EPERM', 'ENOTSUP'].includes((thrown as NodeJS.ErrnoException).code ?? '')) throw thrown
