@@ -8,7 +8,9 @@ import { isIgnoredIn } from '../../data/folders/scan/index.ts'
 import { earlierJobFor, parseElementId } from '../../protocol/index.ts'
 import {
   download,
+  hasBuildFile,
   Journal,
+  listForDownload,
   listResults,
   Merge,
   touchEdits,
@@ -106,9 +108,14 @@ export async function fetchResults(
   report: FetchReport,
 ): Promise<void> {
   const [job, source] = [jobOf(plan), resultSource(context, plan.id)]
-  const listing = await listResults(source, plan.units, { ...selection, hashes: true })
-  const journal = new Journal(context.stateDir, to)
   const isMerged = plan.folder !== undefined || merge
+  const directoryOf = (unit: ResultUnit): string => (isMerged ? '' : unitDirectory(plan, unit))
+  // The files of several units are also compared with each other.
+  const [only] = plan.units.length === 1 && !selection ? plan.units : []
+  const listing = await (only
+    ? listForDownload(source, only, join(to, directoryOf(only)))
+    : listResults(source, plan.units, { ...selection, hashes: true }))
+  const journal = new Journal(context.stateDir, to)
   const merging = new Merge(journal, { ...job, updates: job.updates || updates }, listing.entries, {
     to,
     force,
@@ -117,7 +124,6 @@ export async function fetchResults(
     suffix: isMerged || updates ? suffixOf(plan.id) : undefined,
     followsLinks: !isMerged && selection?.outputs !== undefined,
   })
-  const directoryOf = (unit: ResultUnit): string => (isMerged ? '' : unitDirectory(plan, unit))
   let line: ProgressLine | undefined
   const onProgress = (doneBytes: number, totalBytes: number): void => {
     const { tookMs } = (line ??= new ProgressLine(context.output))
@@ -152,7 +158,7 @@ export async function fetchResults(
 
 async function markEdits({ stateDir, output }: CommandContext, to: string): Promise<void> {
   try {
-    const names = await touchEdits(new Journal(stateDir, to))
+    const names = hasBuildFile(to) ? await touchEdits(new Journal(stateDir, to)) : []
     if (names.length > 0)
       output.progress(
         `touched ${filesText(names.length, names)}, which changed while the job ran, so that make notices`,

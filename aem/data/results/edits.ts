@@ -32,8 +32,8 @@ export async function touchEdits(journal: Journal): Promise<string[]> {
     })
 }
 
-/** Looks only at the top two levels, so that other projects pay nothing for a second scan. */
-function hasBuildFile(directory: string): boolean {
+/** Returns whether a project is built by modification times. It looks only at the top two levels, so that other projects pay nothing for a second scan. */
+export function hasBuildFile(directory: string): boolean {
   const isBuildFile = (name: string): boolean => BUILD_FILE.test(name)
   const top = readdirSync(directory, { withFileTypes: true })
   const namesIn = (name: string): string[] => ignoringErrors(() => readdirSync(join(directory, name))) ?? []

@@ -1,5 +1,6 @@
 export { Destination, isUnchangedInput, staysInside, type Placement, type ReplacePolicy } from './destination.ts'
 export { download, type Download, type DownloadOptions } from './download.ts'
+export { listForDownload } from './download-listing.ts'
 export {
   ENTRIES_COUNT_MAX,
   listLine,
@@ -29,4 +30,4 @@ export {
   type ResultSource,
   type ResultUnit,
 } from './listing.ts'
-export { touchEdits } from './edits.ts'
+export { hasBuildFile, touchEdits } from './edits.ts'
