@@ -2,7 +2,10 @@ import {
   chmodSync,
   closeSync,
   fchmodSync,
+  fchownSync,
+  fstatSync,
   ftruncateSync,
+  futimesSync,
   lchownSync,
   linkSync,
   lstatSync,
@@ -98,14 +101,15 @@ export class WorkingCopy {
     if (entry && entry.mtimeMs !== 0) setTime(diskPath(path), entry)
   }
 
-  async #write(at: number, path: string | Buffer, { read, user }: CheckoutOptions, slice: TimeSlice): Promise<void> {
+  async #write(at: number, path: string | Buffer, options: CheckoutOptions, slice: TimeSlice): Promise<void> {
+    const { user } = options
     const entry = this.manifest.entries[at]!
     // Every call fails if the name exists, so names that a file system treats as equal cannot redirect a write.
-    if (entry.type === 'file') await writeFile(path, entry, read, slice)
-    else if (entry.type === 'link') symlinkSync(diskPath(entry.target), path)
+    if (entry.type === 'file') return this.#stamp(at, await writeFile(path, entry, options, slice))
+    if (entry.type === 'link') symlinkSync(diskPath(entry.target), path)
     else mkdirSync(path, entry.mode | 0o700)
     if (user) lchownSync(path, user.uid, user.gid)
-    if (entry.type !== 'directory') setTime(path, entry)
+    if (entry.type === 'link') setTime(path, entry)
     this.#stamp(at, lstatSync(path))
   }
 
@@ -223,12 +227,13 @@ const ZERO_CHUNKS = new Set([
   'bb9f8df61474d25e71fa00722318cd387396ca1736605e1248821cc0de3d3af8',
 ])
 
+/** Creates a file with all its attributes, and returns them. */
 async function writeFile(
   path: string | Buffer,
   entry: FileEntry,
-  read: CheckoutOptions['read'],
+  { read, user }: CheckoutOptions,
   slice: TimeSlice,
-): Promise<void> {
+): Promise<Stats> {
   const fd = openSync(path, 'wx', 0o600)
   try {
     for (const { sha256, bytes, offset } of chunksOf(entry)) {
@@ -240,12 +245,19 @@ async function writeFile(
     }
     if (ZERO_CHUNKS.has(entry.chunks.at(-1) ?? '')) ftruncateSync(fd, entry.size)
     fchmodSync(fd, entry.mode)
+    if (user) fchownSync(fd, user.uid, user.gid)
+    futimesSync(fd, new Date(), secondsOf(entry))
+    return fstatSync(fd)
   } finally {
     closeSync(fd)
   }
 }
 
-function setTime(path: string | Buffer, { mtimeMs }: Entry): void {
+function setTime(path: string | Buffer, entry: Entry): void {
+  lutimesSync(path, new Date(), secondsOf(entry))
+}
+
+function secondsOf({ mtimeMs }: Entry): string {
   // Node.js accepts times before 1970 only as text. The half microsecond offsets its rounding down.
-  lutimesSync(path, new Date(), String((Math.floor(mtimeMs * 1_000) + 0.5) / 1e6))
+  return String((Math.floor(mtimeMs * 1_000) + 0.5) / 1e6)
 }
