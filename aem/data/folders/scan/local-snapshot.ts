@@ -54,6 +54,8 @@ export class LocalSnapshot {
   /** The CRC-32 of each chunk that was hashed. It shows a later change in an eighth of the time of SHA-256. */
   readonly #checksums = new Map<string, number>()
   readonly #locations = new Map<string, { readonly file: string; readonly offset: number }>()
+  /** The files whose hashes were cached. The daemon usually has them, so their chunks are located only on demand. */
+  readonly #unlocated: { readonly file: string; readonly content: Content }[] = []
   readonly #retained = new Map<string, Uint8Array>()
   #retainedBytes = 0
   #hashedBytes = 0
@@ -77,7 +79,8 @@ export class LocalSnapshot {
       const cached = this.#cache.get(local, this.#chunking)
       const entry = cached ? entryOf(local, cached) : await this.#hashFile(local)
       if (entry === undefined) continue
-      for (const { sha256, offset } of chunksOf(entry)) this.#locations.set(sha256, { file: local.file, offset })
+      if (cached) this.#unlocated.push({ file: local.file, content: entry })
+      else this.#locate(local.file, entry)
       entries.push(local.laterMtimeMs ? { ...entry, mtimeMs: Math.max(entry.mtimeMs, local.laterMtimeMs) } : entry)
       files += 1
       bytes += entry.size
@@ -92,6 +95,8 @@ export class LocalSnapshot {
   read({ sha256, bytes }: Chunk): Uint8Array {
     const retained = this.#retained.get(sha256)
     if (retained) return Buffer.from(retained)
+    if (!this.#locations.has(sha256))
+      for (const { file, content } of this.#unlocated.splice(0)) this.#locate(file, content)
     const location = this.#locations.get(sha256)
     if (!location) throw new RoostError('MESSAGE_MALFORMED', `the daemon asked for the unknown chunk ${sha256}`)
     using opened = openIfPresent(location.file)
@@ -99,6 +104,10 @@ export class LocalSnapshot {
     if (data && (crc32(data) === this.#checksums.get(sha256) || sha256Of(data) === sha256)) return data
     this.#cache.delete(location.file)
     throw fileChanged(location.file)
+  }
+
+  #locate(file: string, content: Content): void {
+    for (const { sha256, offset } of chunksOf(content)) this.#locations.set(sha256, { file, offset })
   }
 
   async #hashFile({ path, file }: LocalFile): Promise<FileEntry | undefined> {
