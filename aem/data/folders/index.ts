@@ -20,6 +20,7 @@ export {
   sizeOfChunks,
   type Chunk,
   type Content,
+  type DecodedManifest,
   type Entry,
   type FileEntry,
   type Manifest,

@@ -16,6 +16,7 @@ import { TimeSlice } from './time-slice.ts'
 /** Limits on a manifest, which is held in memory. */
 export const ENTRIES_COUNT_MAX = 1_000_000
 const MANIFEST_BYTES_MAX = 256 * 1024 ** 2
+const NEWLINE = 0x0a
 
 export interface Chunk {
   readonly sha256: string
@@ -124,30 +125,62 @@ export function decodeRoot(root: Uint8Array): { version: 1 | 2; pages: Chunk[] }
   return { version, pages: chunksOf(content).map(({ sha256, bytes }) => ({ sha256, bytes })) }
 }
 
-/** Parses an untrusted manifest. Every path in the result is unique and has only directories above it, never a link. */
-export async function decodeManifest(pages: Iterable<Uint8Array>, version: 1 | 2 = 1): Promise<Manifest> {
+/** A manifest that was read from its pages. */
+export interface DecodedManifest extends Manifest {
+  /** The positions of the entries that each page holds after its first newline, by the page's hash. */
+  readonly pages: ReadonlyMap<string, { readonly from: number; readonly to: number }>
+}
+
+/**
+ * Parses an untrusted manifest. Every path in the result is unique and has only directories above it, never a link.
+ * The entries in the pages that `earlier` has too are shared with it, and are not parsed again.
+ */
+export async function decodeManifest(
+  pages: Iterable<Uint8Array>,
+  version: 1 | 2 = 1,
+  earlier?: DecodedManifest,
+): Promise<DecodedManifest> {
   const entries: Entry[] = []
   const positions = new Map<string, number>()
+  const ranges = new Map<string, { from: number; to: number }>()
   const [decoder, slice] = [new TextDecoder(), new TimeSlice()]
-  let [rest, bytes] = ['', 0]
+  const textOf = (part: Uint8Array): string => decoder.decode(part, { stream: true })
+  let [rest, bytes, checkedParent] = ['', 0, '']
+  const add = (entry: Entry): void => {
+    if (positions.has(entry.path)) throw malformed(`entry ${entries.length + 1} is invalid`)
+    const parent = parentOf(entry.path)
+    if (parent !== checkedParent && parent !== '' && entries[positions.get(parent) ?? -1]?.type !== 'directory')
+      throw malformed(`entry ${entries.length + 1} is not in a directory that is listed before it`)
+    checkedParent = parent
+    if (entries.length === ENTRIES_COUNT_MAX) throw malformed(`it has more than ${ENTRIES_COUNT_MAX} entries`)
+    positions.set(entry.path, entries.push(entry) - 1)
+    if (entry.type === 'file') bytes += entry.size
+  }
+  const addLine = (line: string): void => {
+    const entry = parseObject(line) as Entry
+    if (!isEntry(entry, version)) throw malformed(`entry ${entries.length + 1} is invalid`)
+    add(entry)
+  }
   for (const page of pages) {
-    const lines = (rest + decoder.decode(page, { stream: true })).split('\n')
-    rest = lines.pop() ?? ''
-    for (const line of lines) {
-      const entry = parseObject(line) as Entry
-      if (!isEntry(entry, version) || positions.has(entry.path))
-        throw malformed(`entry ${entries.length + 1} is invalid`)
-      const parent = parentOf(entry.path)
-      if (parent !== '' && entries[positions.get(parent) ?? -1]?.type !== 'directory')
-        throw malformed(`entry ${entries.length + 1} is not in a directory that is listed before it`)
-      if (entries.length === ENTRIES_COUNT_MAX) throw malformed(`it has more than ${ENTRIES_COUNT_MAX} entries`)
-      positions.set(entry.path, entries.push(entry) - 1)
-      if (entry.type === 'file') bytes += entry.size
-      if (slice.isOver) await slice.next()
+    const [start, end] = [page.indexOf(NEWLINE) + 1, page.lastIndexOf(NEWLINE) + 1]
+    if (start > 0) {
+      addLine(rest + textOf(page.subarray(0, start)))
+      rest = ''
     }
+    const [sha256, from] = [sha256Of(page), entries.length]
+    const known = earlier?.version === version ? earlier.pages.get(sha256) : undefined
+    if (earlier && known) earlier.entries.slice(known.from, known.to).forEach(add)
+    else
+      for (const line of textOf(page.subarray(start, end)).split('\n').slice(0, -1)) {
+        addLine(line)
+        if (slice.isOver) await slice.next()
+      }
+    ranges.set(sha256, { from, to: entries.length })
+    rest += textOf(page.subarray(end))
+    if (slice.isOver) await slice.next()
   }
   if (rest !== '') throw malformed('the last line is incomplete')
-  return { version, entries, positions, bytes }
+  return { version, entries, positions, bytes, pages: ranges }
 }
 
 function isEntry(entry: Entry, version: number): boolean {

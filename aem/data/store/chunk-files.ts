@@ -1,10 +1,10 @@
-import { closeSync, fsync, mkdirSync, openSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { closeSync, fsync, mkdirSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { countBufferGarbage, runProgram } from '../../../lib/common/index.ts'
-import { writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
+import { mapDiskError, writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
 import { BoundedMap, Mutex } from '../../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 import { sha256Of, TimeSlice } from '../folders/index.ts'
@@ -16,12 +16,13 @@ const PARALLEL_SYNCS_COUNT = 3
 /** Flushing starts in the background after this much, so that little is left at the end of a transfer. */
 const UNSYNCED_BYTES_MAX = 8 * 1024 ** 2
 /** How many of the latest large chunks have a CRC-32 in memory. It finds damage in an eighth of the time of SHA-256. */
-const CHECKSUMS_COUNT_MAX = 4_096
+const CHECKSUMS_COUNT_MAX = 16_384
 const CHECKSUM_BYTES_MIN = 64 * 1024
 
 /** A directory of files that are named by their SHA-256, in 16 subdirectories. */
 export class ChunkFiles {
   readonly #root: string
+  readonly #onLoss: () => void
   readonly #unsynced = new Set<string>()
   readonly #unsyncedDirectories = new Set<string>()
   readonly #syncing = new Mutex()
@@ -29,8 +30,10 @@ export class ChunkFiles {
   #unsyncedBytes = 0
   #failure: Error | undefined
 
-  constructor(root: string) {
+  /** `onLoss` is called when chunks are removed because they are damaged or could not be flushed. */
+  constructor(root: string, onLoss: () => void) {
     this.#root = root
+    this.#onLoss = onLoss
   }
 
   /** Returns a chunk's size, or undefined if it is not stored. */
@@ -40,12 +43,13 @@ export class ChunkFiles {
 
   /** Reads and verifies a chunk. Returns undefined if it is missing or damaged, and removes a damaged one. */
   read(sha256: string): Uint8Array | undefined {
-    if (this.sizeOf(sha256) === undefined) return undefined
-    const data = readFileSync(this.#pathOf(sha256))
+    const data = readIfPresent(this.#pathOf(sha256))
+    if (data === undefined) return undefined
     countBufferGarbage(data.length)
     const checksum = this.#checksums.get(sha256)
     if (checksum === undefined ? sha256Of(data) === sha256 : crc32(data) === checksum) return data
     rmSync(this.#pathOf(sha256))
+    this.#onLoss()
     return undefined
   }
 
@@ -53,8 +57,7 @@ export class ChunkFiles {
   write(data: Uint8Array, sha256: string = sha256Of(data)): void {
     const path = this.#pathOf(sha256)
     try {
-      mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
-      writeFileAtomicSync(path, data, { sync: false })
+      writeChunk(path, data)
     } catch (thrown) {
       throw diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
     }
@@ -93,6 +96,7 @@ export class ChunkFiles {
       for (const directory of directories) this.#unsyncedDirectories.add(directory)
       // Another flush could succeed without writing anything, so the chunks must be sent again.
       for (const path of paths) await rm(path, { force: true }).catch(() => this.#unsynced.add(path))
+      this.#onLoss()
     }
   }
 
@@ -108,6 +112,35 @@ export class ChunkFiles {
 
   #pathOf(sha256: string): string {
     return `${this.#root}/${sha256[0]}/${sha256}`
+  }
+}
+
+/**
+ * Writes a new chunk under its own name, which takes half the time of a temporary file. If the daemon is killed
+ * meanwhile, the file has the wrong size and counts as missing. An existing file may be durable, and is replaced whole.
+ */
+function writeChunk(path: string, data: Uint8Array): void {
+  let fd: number
+  try {
+    fd = openSync(path, 'wx', 0o600)
+  } catch {
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
+    return writeFileAtomicSync(path, data, { sync: false })
+  }
+  try {
+    using _file = { [Symbol.dispose]: () => closeSync(fd) }
+    writeFileSync(fd, data)
+  } catch (thrown) {
+    rmSync(path, { force: true })
+    throw mapDiskError(thrown, path)
+  }
+}
+
+function readIfPresent(path: string): Buffer | undefined {
+  try {
+    return readFileSync(path)
+  } catch (thrown) {
+    return unlessMissing(thrown as NodeJS.ErrnoException)
   }
 }
 

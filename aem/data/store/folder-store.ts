@@ -16,6 +16,7 @@ import {
   UNASKED_CHUNKS_BYTES_MAX,
   type Chunk,
   type ChunkSink,
+  type DecodedManifest,
   type Manifest,
   type Missing,
   type SnapshotPart,
@@ -52,9 +53,11 @@ const LOADED_ENTRIES_MAX = 200_000
 /** While chunks stream, a use is recorded and the free space is measured this often, and not for each chunk. */
 const CHECK_MS = 1_000
 const UNCHECKED_BYTES_MAX = 4 * 1024 ** 2
+/** How long chunks that were seen on disk count as stored for the snapshots that follow, without another look. */
+const SEEN_MS_MAX = 3_600_000
 
 interface Loaded {
-  readonly manifest: Manifest
+  readonly manifest: DecodedManifest
   /** The size of every chunk in the snapshot, including those of the manifest. */
   readonly chunks: ReadonlyMap<string, number>
   /** The chunks of the root and the manifest. */
@@ -63,6 +66,8 @@ interface Loaded {
   added?: readonly Chunk[]
   /** Whether all chunks were found on disk. */
   isComplete: boolean
+  /** When the chunk that was seen longest ago was found on disk. */
+  seenAtMs: number
 }
 
 /**
@@ -75,6 +80,7 @@ export class FolderStore {
   readonly #graceMs: number
   readonly #chunks = new Map<string, ChunkFiles>()
   readonly #loaded = new Map<string, Loaded>()
+  readonly #decoding = new Map<string, Promise<Loaded>>()
   /** Keeps garbage collection from removing chunks while a snapshot is being written or checked. */
   readonly #mutex = new Mutex()
   readonly #writeListeners = new Set<() => void>()
@@ -310,8 +316,11 @@ export class FolderStore {
     const found = await this.#load(name)
     if (Array.isArray(found)) return { chunks: found.filter(({ sha256 }) => !files.sizeOf(sha256)), bytes: 0 }
     this.#remember(name, found)
+    const base = this.#baseOf(name, found)
+    found.seenAtMs = base?.seenAtMs ?? this.#options.wallMs()
     const [chunks, slice] = [[] as Chunk[], new TimeSlice()]
     for (const [sha256, bytes] of found.chunks) {
+      if (base?.chunks.get(sha256) === bytes) continue
       if (files.sizeOf(sha256) !== bytes) chunks.push({ sha256, bytes })
       if (slice.isOver) await slice.next()
     }
@@ -325,6 +334,31 @@ export class FolderStore {
     }
   }
 
+  /** Returns a durable snapshot whose chunks need no check, so that an edit of a large folder costs few system calls. */
+  #baseOf(name: SnapshotName, { head }: Loaded): Loaded | undefined {
+    const nowMs = this.#options.wallMs()
+    const isFresh = ({ isComplete, seenAtMs }: Loaded): boolean =>
+      isComplete && Math.abs(nowMs - seenAtMs) < SEEN_MS_MAX
+    const base = this.#closestTo(name, head, isFresh)
+    // Someone may have emptied the store to free space.
+    return base?.head.every(({ sha256 }) => this.has(name, sha256)) ? base : undefined
+  }
+
+  /** Returns the owner's latest snapshot in memory that shares the most of these chunks of a manifest, if any does. */
+  #closestTo(
+    { owner }: SnapshotName,
+    head: readonly Chunk[],
+    isUsable: (loaded: Loaded) => boolean,
+  ): Loaded | undefined {
+    let best: { readonly loaded?: Loaded; readonly count: number } = { count: 1 }
+    for (const [key, loaded] of this.#loaded) {
+      if (!key.startsWith(`${owner}/`) || !isUsable(loaded)) continue
+      const count = head.filter(({ sha256 }) => loaded.manifest.pages.has(sha256)).length
+      if (count >= best.count) best = { loaded, count }
+    }
+    return best.loaded
+  }
+
   async #require(name: SnapshotName): Promise<Loaded> {
     this.touch(name)
     const found = await this.#load(name)
@@ -335,24 +369,29 @@ export class FolderStore {
 
   /** Reads a snapshot's manifest. If part of it is missing, returns the chunks that it is known to consist of. */
   async #load(name: SnapshotName): Promise<Loaded | Chunk[]> {
-    const known = this.#loaded.get(snapshotKey(name))
+    const key = snapshotKey(name)
+    const known = this.#loaded.get(key) ?? this.#decoding.get(key)
     if (known) return known
     const files = this.#chunksOf(name.owner)
     const root = files.read(name.sha256)
     const { version, pages } = root ? decodeRoot(root) : { version: undefined, pages: [] }
     const own = [{ sha256: name.sha256, bytes: root?.length ?? CHUNK_BYTES }, ...pages]
     if (!root || !pages.every(({ sha256 }) => this.has(name, sha256))) return own
-    if (!pages.every(({ sha256 }) => files.read(sha256))) return own
-    const manifest = await decodeManifest(
-      pages.map(({ sha256 }) => this.read(name, sha256)),
-      version,
-    )
-    const [chunks, slice] = [new Map(own.map(({ sha256, bytes }) => [sha256, bytes])), new TimeSlice()]
+    const texts = pages.map(({ sha256 }) => files.read(sha256))
+    if (!texts.every((text) => text !== undefined)) return own
+    const decoding = this.#decode(name, own, texts, version).finally(() => this.#decoding.delete(key))
+    this.#decoding.set(key, decoding)
+    return decoding
+  }
+
+  async #decode(name: SnapshotName, head: Chunk[], pages: Uint8Array[], version: 1 | 2 | undefined): Promise<Loaded> {
+    const manifest = await decodeManifest(pages, version, this.#closestTo(name, head, () => true)?.manifest)
+    const [chunks, slice] = [new Map(head.map(({ sha256, bytes }) => [sha256, bytes])), new TimeSlice()]
     for (const entry of manifest.entries) {
       if (entry.type === 'file') for (const { sha256, bytes } of chunksOf(entry)) chunks.set(sha256, bytes)
       if (slice.isOver) await slice.next()
     }
-    return this.#loaded.get(snapshotKey(name)) ?? { manifest, chunks, head: own, isComplete: false }
+    return this.#loaded.get(snapshotKey(name)) ?? { manifest, chunks, head, isComplete: false, seenAtMs: 0 }
   }
 
   #remember(name: SnapshotName, loaded: Loaded): void {
@@ -366,7 +405,8 @@ export class FolderStore {
   }
 
   #chunksOf(owner: string): ChunkFiles {
-    const files = this.#chunks.get(owner) ?? new ChunkFiles(join(this.root, owner, 'chunks'))
+    const files =
+      this.#chunks.get(owner) ?? new ChunkFiles(join(this.root, owner, 'chunks'), () => this.#loaded.clear())
     this.#chunks.set(owner, files)
     return files
   }
@@ -379,6 +419,7 @@ export class FolderStore {
 
 /** Returns how many bytes of a folder consist of these chunks. */
 function spaceOf(chunks: readonly Chunk[], { entries }: Manifest): number {
+  if (chunks.length === 0) return 0
   const sizes = new Map(chunks.map(({ sha256, bytes }) => [sha256, bytes]))
   let bytes = 0
   for (const entry of entries) if (entry.type === 'file') for (const name of entry.chunks) bytes += sizes.get(name) ?? 0

@@ -1,7 +1,8 @@
-import { appendFileSync, globSync, writeFileSync } from 'node:fs'
+import { appendFileSync, globSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { CHUNK_BYTES, sha256Of, transfer } from '../../../../aem/data/folders/index.ts'
+import { CHUNK_BYTES, encodeManifest, sha256Of, transfer, type Entry } from '../../../../aem/data/folders/index.ts'
+import type { FolderStore, SnapshotName } from '../../../../aem/data/store/index.ts'
 import { folderWith, openStore, upload } from '../folders/fixture.ts'
 
 const HOUR_MS = 3_600_000
@@ -58,4 +59,49 @@ test('evicts the least recently used snapshots, but none that is new or that an 
   isRunning = false
   expect(await after(200)).toEqual([])
   expect(globSync(`${root}/*/uses/*`)).toEqual([])
+})
+
+test('asks again for a chunk that a killed daemon left incomplete', async () => {
+  const [root, folder] = [folderWith({}), folderWith({ a: 'one', b: 'other' })]
+  const name = await upload(openStore({}, root), folder)
+  for (const sha256 of [sha256Of('one'), name.sha256]) writeFileSync(globSync(`${root}/*/chunks/*/${sha256}`)[0]!, '')
+  const store = openStore({}, root)
+  expect((await upload(store, folder)).sentBytes).toBe(3)
+  expect(Buffer.from(store.read(name, sha256Of('one'))).toString()).toBe('one')
+})
+
+/** Stores a snapshot with a manifest of several pages. Only its first and last files have content. */
+async function storeEdit(store: FolderStore, last: string): Promise<SnapshotName & { sentBytes: number }> {
+  const texts = ['first', ...Array.from({ length: 3_000 }, () => ''), last]
+  const entries = texts.map((text, at): Entry => {
+    const content = { size: text.length, chunks: text ? [sha256Of(text)] : [] }
+    return { type: 'file', path: sha256Of(String(at)).repeat(6), mode: 0o644, mtimeMs: 0, ...content }
+  })
+  const { sha256, chunks } = encodeManifest(entries, 'content-defined')
+  for (const text of ['first', last]) chunks.set(sha256Of(text), Buffer.from(text))
+  const name = { owner: 'owner', sha256 }
+  const sentBytes = await transfer(async (wanted) => wanted.map((one) => chunks.get(one.sha256)!), store.sink(name))
+  return { ...name, sentBytes }
+}
+
+test('after an edit, parses only the changed pages of the manifest', async () => {
+  const store = openStore()
+  const [before, after] = [await storeEdit(store, 'a'), await storeEdit(store, 'bb')]
+  const [old, edited] = [await store.manifest(before), await store.manifest(after)]
+  expect(after.sentBytes).toBe(2)
+  expect(edited.entries[1]).toBe(old.entries[1])
+  expect(edited).toEqual(await openStore({}, store.root).manifest(after))
+})
+
+test.for(['damage', 'an emptied store', 'an hour'])('checks unchanged chunks again after %s', async (event) => {
+  let nowMs = Date.now()
+  const store = openStore({ wallMs: () => nowMs })
+  const name = await storeEdit(store, 'a')
+  nowMs += HOUR_MS / 2
+  await storeEdit(store, 'b')
+  writeFileSync(globSync(`${store.root}/**/${sha256Of('first')}`)[0]!, '')
+  if (event === 'damage') expect(() => store.read(name, sha256Of('first'))).toThrow('damaged')
+  else if (event === 'an hour') nowMs += HOUR_MS / 2
+  else rmSync(join(store.root, 'owner'), { recursive: true })
+  expect((await storeEdit(store, 'c')).sentBytes).toBe('first'.length + 1)
 })
