@@ -152,7 +152,7 @@ class Upload {
     const chunking = await this.#chooseChunking(selection, controller)
     let unhashedBytes = 0
     for (const entry of selection.entries)
-      if (entry.type === 'file' && !this.#cache.get(entry, chunking)) unhashedBytes += entry.size
+      if (entry.type === 'file' && !this.#cache.has(entry, chunking)) unhashedBytes += entry.size
     if (unhashedBytes - resultBytes > UNASKED_HASH_BYTES_MAX) await this.#confirmSize(unhashedBytes, selection)
 
     const reading = this.#bar('reading')

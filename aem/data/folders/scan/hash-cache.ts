@@ -35,10 +35,16 @@ export class HashCache {
     this.#rows = readRows(this.#path)
   }
 
-  get({ file, ino, size, mtimeMs, ctimeMs }: LocalFile, chunking: Chunking): Content | undefined {
-    const row = this.#rows.get(file)
-    if (row?.[1] !== ino || row[2] !== size || row[3] !== mtimeMs || row[4] !== ctimeMs) return undefined
-    this.#used.add(file)
+  /** Returns whether `get` is likely to succeed, without the cost of validating the hashes. */
+  has(local: LocalFile, chunking: Chunking): boolean {
+    const row = this.#rowOf(local)
+    return row !== undefined && Array.isArray(row[5]) !== needsSizes(local.size, chunking)
+  }
+
+  get(local: LocalFile, chunking: Chunking): Content | undefined {
+    const [row, { size }] = [this.#rowOf(local), local]
+    if (row === undefined) return undefined
+    this.#used.add(local.file)
     const content = { ...(Array.isArray(row[5]) ? { size, chunks: row[5] } : row[5]), size } as Content
     return isContent(content, 2) && 'sizes' in content === needsSizes(size, chunking) ? content : undefined
   }
@@ -69,6 +75,11 @@ export class HashCache {
     } catch {
       // The files are hashed again next time.
     }
+  }
+
+  #rowOf({ file, ino, size, mtimeMs, ctimeMs }: LocalFile): Row | undefined {
+    const row = this.#rows.get(file)
+    return row?.[1] === ino && row[2] === size && row[3] === mtimeMs && row[4] === ctimeMs ? row : undefined
   }
 }
 
