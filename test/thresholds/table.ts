@@ -117,6 +117,7 @@ export const OUT_OF_REACH: readonly (readonly [place: string, test: string | und
   ['aem/store/job-archive.ts ARCHIVE_BYTES_MAX', 'aem/store/job-archive'],
   ['aem/store/usage-ledger.ts USAGE_COUNT_MAX', 'aem/store/usage-ledger'],
   ['aem/client/folder/send-folder.ts UNASKED_BYTES_MAX', 'aem/data/folders/sending.e2e'],
+  ['aem/data/store/folder-store.ts SEEN_MS_MAX', 'aem/data/store/folder-store'],
   ['aem/service/peers/controller-client.ts PAGE_BYTES', 'aem/service/peers/controller-client.e2e'],
   ['outputBytesMax', 'aem/execution/rotation'],
   ['resultStore', 'aem/service/results/backup-store'],
