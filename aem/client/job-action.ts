@@ -6,6 +6,7 @@ import type { Job } from '../service/index.ts'
 import { shortId } from './format.ts'
 import { requestJson } from './job-api.ts'
 import { findJobs } from './job-grid.ts'
+import { forEachUntilFailure, REQUESTS_AT_ONCE } from './many-requests.ts'
 import { encodeStatement } from './statement.ts'
 
 /** The parameters of a job action, which are signed together with the job id. */
@@ -39,9 +40,6 @@ export async function sendJobAction(
     body: encodeStatement(statement),
   })
 }
-
-/** Enough requests in flight for the job log to commit them in batches. */
-const ACTIONS_AT_ONCE = 32
 
 /** The jobs that a command acts on: named by the user, or listed by its filters. */
 export type ActionTargets =
@@ -82,7 +80,7 @@ export async function sendJobActionToAll(
     states.set(id, job.state)
   }
   // A few jobs are handled in the order given.
-  const atOnceCount = found.length > ACTIONS_AT_ONCE ? ACTIONS_AT_ONCE : 1
+  const atOnceCount = found.length > REQUESTS_AT_ONCE ? REQUESTS_AT_ONCE : 1
   // Cancelling a running job first would start one that is about to be cancelled.
   const { first = [], last = [] } = Object.groupBy(found, ({ job }) =>
     action === 'cancel' && !WAITING_STATES.has(job.state) && !isFinal(job.state) ? 'last' : 'first',
@@ -94,22 +92,6 @@ export async function sendJobActionToAll(
 }
 
 const WAITING_STATES: ReadonlySet<string> = new Set(['submitted', 'queued', 'held'])
-
-/** Throws the first failure, once the tasks that had begun have ended. */
-async function forEachUntilFailure<Item>(
-  items: readonly Item[],
-  atOnceCount: number,
-  task: (item: Item) => Promise<void>,
-): Promise<void> {
-  const failures: unknown[] = []
-  let next = 0
-  const work = async (): Promise<void> => {
-    while (next < items.length && failures.length === 0)
-      await task(items[next++]!).catch((thrown: unknown) => failures.push(thrown))
-  }
-  await Promise.all(Array.from({ length: atOnceCount }, work))
-  if (failures.length > 0) throw failures[0]
-}
 
 /** Reads the JSON body of a request from the web console. Throws `USAGE` if it does not match the schema. */
 export async function readActionRequest<Body>(request: Request, schema: z.ZodType<Body>): Promise<Body> {

@@ -1,6 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { Job } from '../service/index.ts'
+import { forEachUntilFailure, REQUESTS_AT_ONCE } from './many-requests.ts'
 import { findJob, jobName, requestJson } from './job-api.ts'
 
 /** The ids that are looked for in other grids. A shorter prefix could match a job there by accident. */
@@ -30,16 +31,16 @@ export async function gridOfJob(context: CommandContext, text: string): Promise<
 }
 
 /** Looks up jobs that may be in different grids, and returns each with its grid's context. */
-export function findJobs(
+export async function findJobs(
   context: CommandContext,
   names: readonly string[],
 ): Promise<{ job: Job; grid: CommandContext }[]> {
-  return Promise.all(
-    names.map(async (name) => {
-      const grid = await gridOfJob(context, name)
-      return { grid, job: await findJob(grid, name) }
-    }),
-  )
+  const found: { job: Job; grid: CommandContext }[] = []
+  await forEachUntilFailure([...names.entries()], REQUESTS_AT_ONCE, async ([index, name]) => {
+    const grid = await gridOfJob(context, name)
+    found[index] = { grid, job: await findJob(grid, name) }
+  })
+  return found
 }
 
 /** Returns another grid's context in which `@last` means what it does in `home`, and is set in both. */
