@@ -11,6 +11,7 @@ export {
   jobEnd,
   jobEvents,
   jobName,
+  JOBS_COUNT_MAX,
   linesOf,
   requestJson,
   showJob,

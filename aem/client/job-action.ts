@@ -1,10 +1,10 @@
 import type { z } from 'zod'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
-import { isFinal, signedNameOf, type JobAction, type Span, type JobChanges } from '../protocol/index.ts'
-import type { Job } from '../service/index.ts'
+import { isFinal, isJobId, signedNameOf, type JobAction, type Span, type JobChanges } from '../protocol/index.ts'
+import type { Job, JobList } from '../service/index.ts'
 import { shortId } from './format.ts'
-import { requestJson } from './job-api.ts'
+import { JOBS_COUNT_MAX, requestJson } from './job-api.ts'
 import { findJobs } from './job-grid.ts'
 import { forEachUntilFailure, REQUESTS_AT_ONCE } from './many-requests.ts'
 import { encodeStatement } from './statement.ts'
@@ -62,9 +62,9 @@ export async function sendJobActionToAll(
   { describe, ...request }: ActionRequest,
 ): Promise<void> {
   const { names, listed, ...parameters } = { names: undefined, listed: undefined, ...request }
-  const found = listed?.map((job) => ({ job, grid: context })) ?? (await findJobs(context, names ?? []))
+  const found = listed?.map((job) => ({ job, grid: context })) ?? (await findTargets(context, names ?? []))
   const states = new Map<string, string>()
-  const act = async ({ grid, job: { id } }: (typeof found)[number]): Promise<void> => {
+  const act = async ({ grid, job: { id } }: Target): Promise<void> => {
     const job = await sendJobAction(grid, action, { id, ...parameters }).catch((thrown: unknown) => {
       const { code, message } = asRoostError(thrown)
       if (!listed || code !== 'CONFLICT') throw thrown
@@ -89,6 +89,27 @@ export async function sendJobActionToAll(
   context.output.document({
     jobs: found.flatMap(({ job: { id } }) => (states.has(id) ? { id, state: states.get(id) } : [])),
   })
+}
+
+/** From this many full ids on, one list of the unfinished jobs costs less than a lookup of each. */
+const LISTED_FROM_COUNT = 200
+
+interface Target {
+  readonly job: Pick<Job, 'id' | 'state'>
+  readonly grid: CommandContext
+}
+
+/** Looks up the named jobs, and returns them in the same order. */
+async function findTargets(context: CommandContext, names: readonly string[]): Promise<Target[]> {
+  const isMany = names.filter((name) => isJobId(name)).length >= LISTED_FROM_COUNT
+  // A job that the list lacks, for whatever reason, is looked up by itself, which reports what is wrong.
+  const list = isMany
+    ? await requestJson<JobList>(context, `/jobs?limit=${JOBS_COUNT_MAX}`).catch(() => undefined)
+    : undefined
+  const targets = new Map<string, Target>(list?.jobs.map((job) => [job.id, { job, grid: context }]))
+  const unlisted = names.filter((name) => !targets.has(name))
+  for (const [index, target] of (await findJobs(context, unlisted)).entries()) targets.set(unlisted[index]!, target)
+  return names.map((name) => targets.get(name)!)
 }
 
 const WAITING_STATES: ReadonlySet<string> = new Set(['submitted', 'queued', 'held'])

@@ -5,6 +5,9 @@ import type { Job } from '../service/index.ts'
 import { readingHeaders } from './read-authorization.ts'
 import { isTransient, RESUME_WITHIN_MS, resuming, type ResumePolicy } from './resuming.ts'
 
+/** The most jobs that the daemon lists. */
+export const JOBS_COUNT_MAX = 20_000
+
 /** Sends a request to the job plugin and returns the JSON reply. */
 export async function requestJson<Reply>(
   context: Pick<CommandContext, 'fetch'>,

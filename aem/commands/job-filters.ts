@@ -4,9 +4,6 @@ import { pastMs } from '../../lib/terminal/index.ts'
 import { fetchNode, findJob } from '../client/index.ts'
 import { isLabelName, JOB_STATES, LABEL_NAME_RULE } from '../protocol/index.ts'
 
-/** The most jobs that the daemon lists. */
-export const JOBS_COUNT_MAX = 20_000
-
 /** The flags that select jobs. */
 export interface JobFilters {
   /** Includes finished jobs. */

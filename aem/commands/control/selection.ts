@@ -1,8 +1,8 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { requestJson, requireCoverage, type ActionTargets } from '../../client/index.ts'
+import { JOBS_COUNT_MAX, requestJson, requireCoverage, type ActionTargets } from '../../client/index.ts'
 import type { JobList } from '../../service/index.ts'
-import { jobQueryOf, JOBS_COUNT_MAX, type JobFilters } from '../job-filters.ts'
+import { jobQueryOf, type JobFilters } from '../job-filters.ts'
 
 export interface ActionOptions extends JobFilters {
   readonly reason?: string

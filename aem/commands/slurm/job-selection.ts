@@ -3,9 +3,16 @@ import { asRoostError, resolveMemberId, RoostError } from '../../../overlay/inde
 import { elementIdOf, expandHostList, indexesOf, isJobId, isJobNumber, splitElement } from '../../protocol/index.ts'
 import type { Job, JobList, JobSummary } from '../../service/index.ts'
 import { usageError, CLUSTER_NAME, type Arguments } from '../../slurm/index.ts'
-import { findJob, loadNames, requestJson, requireCoverage, shortId, fetchQueues } from '../../client/index.ts'
+import {
+  findJob,
+  loadNames,
+  JOBS_COUNT_MAX,
+  requestJson,
+  requireCoverage,
+  shortId,
+  fetchQueues,
+} from '../../client/index.ts'
 import { userName } from '../invocation.ts'
-import { JOBS_COUNT_MAX } from '../job-filters.ts'
 import { JobRow, type Listing } from './job-row.ts'
 import { runningStateOf, SLURM_STATES, type SlurmState } from './states.ts'
 import { listOf } from './tool.ts'
