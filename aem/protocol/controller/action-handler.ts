@@ -23,6 +23,7 @@ import {
   isRunning,
   isUnitOver,
   jobNotFound,
+  outcomeOf,
   readSize,
   type JobView,
   type UnitView,
@@ -98,13 +99,20 @@ export class ActionHandler {
   protected async cancel({ jobId, owned: job, by, reason = 'cancelled by its owner' }: BasicAction): Promise<JobView> {
     if (jobId !== job.id)
       return (await this.#table.arrayRun(job.id)?.cancel(jobId, { by, reason })) ?? this.#table.pastElement(jobId)
-    await job.append((view) =>
-      isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason },
+    let cancelled = job.view
+    await job.append(
+      (view) => (isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason }),
+      // A job that only waits has nothing to stop or collect, so it ends in the same write.
+      (view) => {
+        cancelled = view
+        return job.placingCount === 0 && isOnlyWaiting(view) ? { type: 'ended', ...outcomeOf(view) } : undefined
+      },
     )
     job.wakeAll()
     if (job.view.description.children || job.view.lineage?.submitsJobs)
       await cancelMembers(this.#context, this.#table, job, { select: (family) => descendantsOf([job.id], family), by })
-    return job.view
+    // Clients take a final state in the reply to mean that the job had ended before.
+    return cancelled
   }
 
   protected async hold({ jobId, owned: job, by, isAdmin, reason = 'by its owner' }: BasicAction): Promise<JobView> {
@@ -328,10 +336,14 @@ export class ActionHandler {
   }
 }
 
-/** Returns whether the job, or one of its elements, is waiting and can be held. */
 /** The reason of a hold that `resume` ends. */
 const SUSPENDED = 'the array is suspended'
 
+function isOnlyWaiting({ state, placement, array, unsaved }: JobView): boolean {
+  return !isFinal(state) && placement === 'none' && !array && !unsaved
+}
+
+/** Returns whether the job, or one of its elements, is waiting and can be held. */
 function isHoldable(view: JobView): boolean {
   const isWaiting = view.array ? countOf(view.array, 'queued') > 0 : view.placement === 'none'
   return isWaiting && !isFinal(view.state) && !view.cancelling && !view.held
