@@ -70,6 +70,7 @@ export {
 export {
   HOLD_MS_MAX,
   jobWire,
+  LEAVING_COUNT_MAX,
   RENEWED_COUNT_MAX,
   toReportedEvent,
   WAIT_MS_MAX,

@@ -49,6 +49,8 @@ const MESSAGE_BYTES_MAX = 256 * 1024
 
 /** The maximum number of leases in one renewal. A worker with more units of one origin sends several requests. */
 export const RENEWED_COUNT_MAX = 1_000
+/** The most jobs that one request takes out of a queue. */
+export const LEAVING_COUNT_MAX = 256
 
 /** The upper limit for a queue entry's lifetime without a refresh, and for `notBeforeInMs`. */
 export const WAIT_MS_MAX = 24 * 3_600_000
@@ -143,8 +145,11 @@ const request = shape.union({
     /** Format 5: the chance that the job starts on this node, of all where it waits. It affects only forecasts. */
     chancePercent: shape.optional(shape.integer(1, 100)),
   }),
-  /** Removes a job from the queue. Replies `noted`. */
-  leave: shape.record({ jobId: placedJobId }),
+  /**
+   * Removes a job from the queue. Replies `noted`, or `left` if it has removed `others` too. Releases before 0.4 ignore
+   * those.
+   */
+  leave: shape.record({ jobId: placedJobId, others: shape.optional(shape.list(placedJobId, LEAVING_COUNT_MAX)) }),
   /**
    * Tells a controller that its queued job can start. Replies `noted`, or `given-up` if the job no longer waits there.
    * `isInTurn` marks a gang that is not merely backfilling an earlier gang's resources. The first release omits it.
@@ -286,6 +291,7 @@ const reply = shape.union({
     ...leaseTermsFields,
   }),
   noted: shape.record({}),
+  left: shape.record({}),
   limit: shape.record({ timeMs: changedLimit }),
   saving: shape.record({}),
   saved: shape.record({ bytes: shape.integer(), snapshot: shape.optional(sha256), note: shape.optional(reason) }),

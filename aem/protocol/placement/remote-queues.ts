@@ -4,6 +4,7 @@ import type { ControlledJob } from '../log/index.ts'
 import { shortfallOf, WAIT_MS_MAX, type Claim, type JobReply, type QueuePlace } from '../model/index.ts'
 import { inBackground, unlessStopping, type JobContext } from '../ports/index.ts'
 import { unitSizeOf } from '../jobspec/index.ts'
+import { Departures } from './departures.ts'
 import { keptMsAfter, updateGangStart, type Place } from './gang-start.ts'
 import { standbyCountOf, StandbyWindow } from './standby-window.ts'
 
@@ -36,9 +37,11 @@ export class RemoteQueues {
   /** When each job last refreshed its queue entries, and its refresh interval. */
   readonly #joins = new WeakMap<ControlledJob, { readonly joinedMs: number; readonly restMs: number }>()
   readonly #window = new StandbyWindow()
+  readonly #departures: Departures
 
   constructor(context: JobContext) {
     this.#context = context
+    this.#departures = new Departures(context)
   }
 
   /** Returns the nodes with an open offer, or none if they are too few for the job. */
@@ -49,7 +52,7 @@ export class RemoteQueues {
 
   /** Returns whether the job is believed to be queued at as many nodes as it needs. */
   isQueued(job: ControlledJob): boolean {
-    return this.#at(job).length >= shortfallOf(job.view).countMin
+    return (this.#places.get(job)?.size ?? 0) >= shortfallOf(job.view).countMin
   }
 
   /** Returns whether the job is queued and its entries are not due for a refresh. */
@@ -209,7 +212,8 @@ export class RemoteQueues {
   leave(job: ControlledJob): void {
     const nodes = [...this.get(job).keys()]
     this.#places.delete(job)
-    this.withdraw(job, nodes)
+    if (job.view.cancelling) for (const node of nodes) this.#departures.add(node, job.id)
+    else this.withdraw(job, nodes)
     const next = this.#window.delete(job)
     if (next) this.#standBy(next)
   }

@@ -172,13 +172,13 @@ export class NodeQueue {
 
   readonly #chanceOf = (unitId: string): number => this.#entries.get(unitId)?.chancePercent ?? 100
 
-  leave(from: PeerId, jobId: JobId): void {
-    const entry = this.#entries.get(idOf(from, jobId))
-    if (!entry) return
-    const isStandby = this.#queue.get(entry.id)?.isStandby
-    this.#forget(entry.id)
-    if (entry.request.gang && this.#offered.has(entry)) this.settle()
-    else if (!isStandby) this.#settleSoon()
+  /** Removes jobs, and replans once they have all gone. */
+  leave(from: PeerId, ...jobIds: readonly JobId[]): void {
+    const entries = jobIds.flatMap((jobId) => this.#entries.get(idOf(from, jobId)) ?? [])
+    const areStandbys = entries.every(({ id }) => this.#queue.get(id)?.isStandby)
+    for (const { id } of entries) this.#forget(id)
+    if (entries.some((entry) => entry.request.gang && this.#offered.has(entry))) this.settle()
+    else if (!areStandbys) this.#settleSoon()
   }
 
   /**

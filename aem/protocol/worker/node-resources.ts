@@ -335,9 +335,9 @@ export class NodeResources {
     return this.#queue.placeFor(this.inventory.demandOf(size), claim)
   }
 
-  leave(from: PeerId, { jobId }: RequestOf<'leave'>): JobReply {
-    this.#queue.leave(from, jobId)
-    return { type: 'noted' }
+  leave(from: PeerId, { jobId, others }: RequestOf<'leave'>): JobReply {
+    this.#queue.leave(from, jobId, ...(others ?? []))
+    return { type: others ? 'left' : 'noted' }
   }
 
   restore(order: UnitOrder): void {
