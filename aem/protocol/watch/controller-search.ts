@@ -21,6 +21,8 @@ export interface SearchStages {
 }
 
 export interface SearchPorts extends SearchStages {
+  /** A node that is asked before any list is fetched. It delays the search if it does not answer. */
+  readonly likely?: PeerId | undefined
   /** Returns the replicas in the job's signed record, if it has one. They may be down. */
   pointers(jobId: JobId): Promise<readonly PeerId[]>
 }
@@ -49,8 +51,10 @@ export async function findController(jobId: JobId, context: JobContext, ports: S
     askInStages({ ...ports, stages }, confirm, context)
   let pointers: readonly PeerId[] = []
   let startOverAtMs = -Infinity
+  let likely = ports.likely === undefined ? [] : [ports.likely]
   do {
-    let controller = await search(async () => [runtime.self, ...replicas, ...pointers])
+    let controller = await search(async () => [runtime.self, ...likely, ...replicas, ...pointers])
+    likely = []
     if (controller === undefined && runtime.nowMs >= startOverAtMs) {
       controller = await search(...ports.stages)
       if (controller === undefined && replicas.size === 0) {

@@ -53,9 +53,10 @@ export class JobResolver {
 
   async #search(text: string): Promise<JobLocation> {
     const { controllers, logGroups } = this.#dependencies
+    if (isJobId(text)) return controllers.resolve(text)
     const [id, other] = logGroups.ids(text)
     if (id !== undefined && other === undefined) return controllers.resolve(id)
-    return controllers.resolve(text, isJobId(text) ? [] : await this.storedIds(text))
+    return controllers.resolve(text, await this.storedIds(text))
   }
 
   /** Searches for a job's controller. If the job is known here, a failure names the machines that it waits for. */

@@ -24,6 +24,8 @@ import {
 
 /** Size of the cache of remote jobs' controllers. The oldest entry is evicted first. */
 const FOUND_COUNT_MAX = 1_000
+/** How long a controller that was just found is asked first about other jobs. Later it may have gone to sleep. */
+const LIKELY_MS = 1_000
 /** The length from which a prefix is taken to be unique. Among a million jobs, one in a million is not. */
 const UNIQUE_PREFIX_CHARS = 8
 /** Timeout for a request that is sent to many nodes in parallel. */
@@ -55,6 +57,8 @@ export class ControllerClient {
   readonly #find: JobAgent['findController']
   /** Cache of confirmed controllers. Jobs rarely change controller, and a lookup takes about 12 requests. */
   readonly #found = new BoundedMap<JobId, PeerId>(FOUND_COUNT_MAX)
+  /** The result of the last search. Jobs that are looked up together usually have the same controller. */
+  #latest: { readonly controller?: PeerId; readonly atMs: number } = { atMs: -Infinity }
 
   constructor(host: Reach, find: JobAgent['findController']) {
     this.#host = host
@@ -121,7 +125,12 @@ export class ControllerClient {
   async #controllerOf(jobId: JobId): Promise<PeerId> {
     const known = this.#found.get(jobId)
     if (known !== undefined) return known
-    const controller = await this.#find(jobId, { ...this.#searchFor(jobId), pointers: (id) => this.#pointers(id) })
+    const controller = await this.#find(jobId, {
+      ...this.#searchFor(jobId),
+      likely: performance.now() - this.#latest.atMs < LIKELY_MS ? this.#latest.controller : undefined,
+      pointers: (id) => this.#pointers(id),
+    })
+    this.#latest = { controller, atMs: performance.now() }
     this.#found.set(jobId, controller)
     return controller
   }
