@@ -4,6 +4,8 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 
 /** When there are more entries, the older half is removed. */
 const ENTRIES_COUNT_MAX = 2_000
+/** The share of writes that count the entries. Listing a full directory costs ten times as much as a write. */
+const COUNTING_SHARE = 0.02
 
 type State = Pick<CommandContext, 'stateDir'>
 
@@ -23,7 +25,7 @@ export function writeHistory({ stateDir }: State, key: string, value: unknown): 
   const directory = join(stateDir, 'history')
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 })
-    prune(directory)
+    if (Math.random() < COUNTING_SHARE) prune(directory)
     writeFileSync(join(directory, encodeURIComponent(key)), JSON.stringify(value), { mode: 0o600 })
   } catch {
     // Without the note, a rerun uses the grid's copies of the files.
