@@ -13,7 +13,7 @@ import {
   writeFileSync,
   writeSync,
 } from 'node:fs'
-import { chown, lchown, mkdir, readdir, writeFile } from 'node:fs/promises'
+import { chown, lchown, mkdir, readdir, rmdir, unlink, writeFile } from 'node:fs/promises'
 import { constants, uptime } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { writeFileAtomic, writeFileAtomicSync } from '../../lib/common/disk/index.ts'
@@ -456,6 +456,17 @@ export class UnitDirectory {
     }
     // A program may reopen its output through /dev/stdout.
     for (const name of OUTPUT_STREAMS) await chown(this.stream(name), uid, gid)
+  }
+
+  /**
+   * Removes the peer and account files, which only the unit's own processes read. Never rejects: whatever stays is
+   * removed with the directory.
+   */
+  async trim(): Promise<void> {
+    const { peers, hosts, directory } = this.peers
+    const files = [peers, hosts, this.#file('etc-passwd'), this.#file('etc-group')].filter((file) => existsSync(file))
+    await Promise.allSettled(files.map((file) => unlink(file)))
+    await Promise.allSettled([rmdir(directory)])
   }
 
   /** Removes the directory synchronously. Use it only for units that never started. */

@@ -51,6 +51,7 @@ export class UnitTeardown {
     unit.cleared = this.#setup.removeCgroup(unit)
     void this.#setup.endSocket(unit)
     void unlinkShortTmp(directory)
+    void directory.trim()
     if (unit.order.mounts) exit = await this.#setup.mounts.settle(directory, exit)
     if (unit.order.folder) await this.#setup.folders.release(unit)
     unit.ended.resolve()

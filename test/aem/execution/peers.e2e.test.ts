@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { hostsIn } from '../../../aem/execution/index.ts'
 import { NODE, orderFor, run, startLauncher } from './fixture.ts'
@@ -13,6 +13,13 @@ test('a unit gets a peer list and an MPI host file', async () => {
   expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
   const output = readFileSync(started.launcher.directoryOf(order.unitId).stream('stdout'), 'utf8')
   expect(output).toBe(`0 ${NODE} 192.0.2.1\n1 ${OTHER} -\n192.0.2.1 slots=3\n`)
+})
+
+test('the peer files are removed when the unit ends', async () => {
+  const started = startLauncher({ hostOf: () => '192.0.2.1' })
+  const order = orderFor('test -s "$ROOST_PEERS"')
+  expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+  await expect.poll(() => existsSync(started.launcher.directoryOf(order.unitId).peers.directory)).toBe(false)
 })
 
 test('whole nodes are listed with their own sizes', async () => {
