@@ -97,6 +97,7 @@ export {
   statesOfGroups,
   isAuthenticRecord,
   isFinal,
+  isUnplaced,
   isGrowing,
   JOB_STATES,
   jobWire,

@@ -1,5 +1,13 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { delegatesOf, isFinal, lacksFormat, type JobId, type JobAgent, type JobView } from '../../protocol/index.ts'
+import {
+  delegatesOf,
+  isFinal,
+  isUnplaced,
+  lacksFormat,
+  type JobId,
+  type JobAgent,
+  type JobView,
+} from '../../protocol/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 
 /** The provider key of every node that stores jobs. It covers new and old jobs, and failovers. */
@@ -16,6 +24,11 @@ const REPUBLISH_MS = 6 * 3_600_000
 const TICK_MS = 30_000
 /** Pause between records. A bucket takes 6 messages, and a signed record up to 40. */
 const PUT_GAP_MS = 500
+/**
+ * How many records of jobs that are not running are put in one tick. A long queue would otherwise keep the DHT busy for
+ * an hour. Until its turn, a job is found among the nodes that store jobs.
+ */
+export const BACKLOG_COUNT_MAX = 10
 /** How long a finished job's bucket is kept up. Its holders serve it for two more days. */
 const ENDED_KEPT_MS = 3_600_000
 /** The job format of the first daemons that look jobs up by provider records. */
@@ -33,7 +46,7 @@ export class DirectoryPublisher {
   readonly #gapMs: number
   /** When each job's record must be republished. A job without an entry is due immediately. */
   readonly #dueMs = new Map<JobId, number>()
-  #buckets = new Set<string>()
+  readonly #buckets = new Set<string>()
   readonly #timer: NodeJS.Timeout
   readonly #ending = new AbortController()
   #isPutting = false
@@ -75,27 +88,38 @@ export class DirectoryPublisher {
     this.#ending.abort()
   }
 
-  /** Starts the next put each time it is advanced. Active jobs come first. */
+  /** Starts the next put each time it is advanced. Running jobs come first, and finished ones last. */
   *#duePuts(views: readonly JobView[]): Generator<Promise<void> | undefined> {
     const { providers } = this.#host.directory
     const { nowMs, wallMs } = this.#host.runtime
-    const active = views.filter(({ state }) => !isFinal(state))
-    const recent = views.filter(({ endedAtMs = wallMs }) => wallMs - endedAtMs < ENDED_KEPT_MS)
-    const before = this.#buckets
-    this.#buckets = new Set([...active, ...recent].map(({ id }) => bucketKeyOf(id)))
-    for (const key of before) if (!this.#buckets.has(key)) providers?.withdraw(key)
-    for (const key of this.#buckets) if (!before.has(key)) yield providers?.provide(key)
-
+    const running = views.filter(isPlaced)
+    const recent = views.filter(({ state, endedAtMs = wallMs }) => isFinal(state) && wallMs - endedAtMs < ENDED_KEPT_MS)
+    const listed = [...running, ...views.filter(isUnplaced), ...recent]
     const hasOlderNodes = this.#host.nodes
       .list()
       .some(({ state, attributes }) => state === 'alive' && lacksFormat(attributes, PROVIDERS_FORMAT))
+    let backlogCount = 0
+    const takeTurn = (view: JobView): boolean => hasOlderNodes || isPlaced(view) || backlogCount++ < BACKLOG_COUNT_MAX
+
+    const keys = new Set(listed.map(({ id }) => bucketKeyOf(id)))
+    for (const key of this.#buckets.difference(keys)) {
+      this.#buckets.delete(key)
+      providers?.withdraw(key)
+    }
+    for (const view of listed) {
+      const key = bucketKeyOf(view.id)
+      if (this.#buckets.has(key) || !takeTurn(view)) continue
+      this.#buckets.add(key)
+      yield providers?.provide(key)
+    }
+
     const needsRecord = (view: JobView): boolean =>
       hasOlderNodes || (!isFinal(view.state) && wallMs - view.submittedAtMs >= TICK_MS)
-    const wanted = new Set([...active, ...recent].filter(needsRecord).map(({ id }) => id))
+    const wanted = new Set(listed.filter(needsRecord).map(({ id }) => id))
     for (const [id, dueMs] of this.#dueMs) if (!wanted.has(id) || nowMs >= dueMs) this.#dueMs.delete(id)
     for (const id of wanted) {
       const view = this.#dueMs.has(id) ? undefined : this.#agent.view(id)
-      if (view && needsRecord(view)) yield this.#put(view)
+      if (view && needsRecord(view) && takeTurn(view)) yield this.#put(view)
     }
   }
 
@@ -124,4 +148,8 @@ export class DirectoryPublisher {
       log.debug({ job: view.id, error }, 'failed to publish job in the directory')
     }
   }
+}
+
+function isPlaced(view: JobView): boolean {
+  return !isFinal(view.state) && !isUnplaced(view)
 }

@@ -1,8 +1,14 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { JOB_FORMAT_ATTRIBUTE } from '../../../../aem/protocol/index.ts'
-import { ANY_JOB_KEY, DirectoryPublisher } from '../../../../aem/service/peers/directory-publisher.ts'
+import {
+  ANY_JOB_KEY,
+  BACKLOG_COUNT_MAX,
+  DirectoryPublisher,
+} from '../../../../aem/service/peers/directory-publisher.ts'
 
-function publisherOf(views: { id: string; state: string; submittedAtMs?: number; endedAtMs?: number }[]) {
+function publisherOf(
+  views: { id: string; state: string; placement?: string; submittedAtMs?: number; endedAtMs?: number }[],
+) {
   const keys = new Set<string>()
   const providers = { provide: async (key: string) => keys.add(key), withdraw: (key: string) => keys.delete(key) }
   const publishJob = vi.fn(async (_record: { jobId: string }) => {})
@@ -26,6 +32,25 @@ test('a burst of jobs shares one record at once, and later one per bucket, unfin
   runtime.wallMs += 3_600_000
   await records.refresh()
   expect([...keys]).toEqual([ANY_JOB_KEY, 'jobs/bb'])
+})
+
+test('a long queue is published a few records at a time, which do not delay a running job', async () => {
+  const queued = Array.from({ length: 25 }, (_, index) => ({ id: `${index + 10}`, state: 'queued', submittedAtMs: 0 }))
+  const running = { id: 'zz', state: 'running', placement: 'placed', submittedAtMs: 0 }
+  const { records, keys, publishJob } = publisherOf([...queued, running])
+  await records.refresh()
+  expect(keys.size).toBe([ANY_JOB_KEY, 'jobs/zz'].length + BACKLOG_COUNT_MAX)
+  expect(publishJob.mock.calls.map(([{ jobId }]) => jobId)).toEqual(['zz'])
+  for (let count = BACKLOG_COUNT_MAX; count < 2 * queued.length; count += BACKLOG_COUNT_MAX) await records.refresh()
+  expect([keys.size, publishJob.mock.calls.length]).toEqual([queued.length + 2, queued.length + 1])
+})
+
+test('an older daemon, which reads only signed records, gets them all at once', async () => {
+  const queued = Array.from({ length: 25 }, (_, index) => ({ id: `${index + 10}`, state: 'queued' }))
+  const { records, publishJob, peers } = publisherOf(queued)
+  peers.push({ state: 'alive', attributes: { [JOB_FORMAT_ATTRIBUTE]: 4 } })
+  await records.refresh()
+  expect(publishJob).toHaveBeenCalledTimes(queued.length)
 })
 
 test('a failed publication is retried only after a delay', async () => {
