@@ -67,6 +67,7 @@ export class NodeQueue {
   #turnedAway: { readonly sponsor: string; readonly atMs: number } | undefined
   #first: { readonly foundMs: number; readonly request: UnitRequest } | undefined
   #isPolling = false
+  #looksCount = 0
   #isToSettle = false
 
   constructor(context: JobContext, node: QueuedNode, claims: IdleClaims) {
@@ -412,12 +413,17 @@ export class NodeQueue {
 
   /**
    * Evicts the jobs that can no longer start here. Each gets an offer, so that its controller tries a hold, learns the
-   * reason from the refusal, and drops this node.
+   * reason from the refusal, and drops this node. A long queue is checked one part at a time, and in full once a job
+   * is found, because most reasons apply to many.
    */
   #evictUnstartable(): void {
+    const entries = [...this.#entries.values()]
+    const isBlocked = ({ request, jobId }: Entry): boolean => this.#node.queueBlocker(request, jobId) !== undefined
+    const partsCount = Math.ceil(entries.length / CHECKED_AT_ONCE)
+    const part = this.#looksCount++ % partsCount
+    if (!entries.some((entry, index) => index % partsCount === part && isBlocked(entry))) return
     const semaphore = new Semaphore(SENT_AWAY_AT_ONCE)
-    for (const { id, request, jobId, controller } of this.#entries.values()) {
-      if (this.#node.queueBlocker(request, jobId) === undefined) continue
+    for (const { id, jobId, controller } of entries.filter(isBlocked)) {
       this.#forget(id)
       const offering = semaphore.run(() => this.#context.ask(controller, { type: 'offer', jobId }))
       inBackground(this.#context, jobId, offering.catch(unlessStopping))
@@ -480,6 +486,8 @@ const HONOURED_MS = 250
 const SETTLE_MS = 50
 const ESTIMATE_REUSED_MS_MAX = 1_000
 const SENT_AWAY_AT_ONCE = 32
+/** How many entries each look checks. More finds a single job that cannot start sooner, but costs idle CPU time. */
+const CHECKED_AT_ONCE = 250
 
 export interface PlannedPreemption extends Preemption {
   /** Must be called when units are about to be stopped for this job. */

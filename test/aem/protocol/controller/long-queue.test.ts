@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
+import { QUEUE_LOOK_MS } from '../../../../aem/protocol/base/timing.ts'
 import type { JobId, JobRequest } from '../../../../aem/protocol/index.ts'
 import type { PeerId } from '../../../../overlay/index.ts'
 import { assertInvariants } from '../faults.ts'
 import { JobGrid } from '../job-grid.ts'
+import { SLOW } from '../../../support/long-test.ts'
 
 const QUEUED_COUNT = 100
 
@@ -17,7 +19,7 @@ interface LongQueue {
   readonly writes: string[]
 }
 
-async function longQueue(): Promise<LongQueue> {
+async function longQueue(queuedCount = QUEUED_COUNT): Promise<LongQueue> {
   const requests: JobRequest[] = []
   const writes: string[] = []
   const grid = new JobGrid({
@@ -51,7 +53,7 @@ async function longQueue(): Promise<LongQueue> {
     return ids
   }
   const running = await submit(2)
-  const queued = await submit(QUEUED_COUNT)
+  const queued = await submit(queuedCount)
   requests.length = writes.length = 0
   return { grid, origin, running, queued, requests, writes }
 }
@@ -109,6 +111,13 @@ test('a job behind cancelled ones starts as soon as there is room', async () => 
   const last = queue.queued.at(-1)!
   await cancel(queue, [...queue.queued.slice(0, -1), queue.running[0]!])
   expect(queue.grid.view(last)!.state).toBe('running')
+})
+
+test('a node that drains empties a long queue at its next look', SLOW, async () => {
+  const queue = await longQueue(600)
+  queue.grid.drain(queue.grid.ids[1]!)
+  await queue.grid.sim.run(QUEUE_LOOK_MS)
+  expect(queueLengths(queue)).toEqual([600, 0])
 })
 
 test('waiting jobs cause no writes, and fewer requests than there are jobs', async () => {
