@@ -8,7 +8,12 @@ type Part = 'controls' | 'keeps' | 'away' | 'asleep' | undefined
 /** Runs a search from `self` with a clock that advances on each sleep. */
 function searchWhere(
   partOf: (node: string, nowMs: number) => Part,
-  { living = ['a', 'b'], provided = [] as string[], pointed = [] as string[] } = {},
+  {
+    living = ['a', 'b'],
+    provided = [] as string[],
+    pointed = [] as string[],
+    likely = undefined as string | undefined,
+  } = {},
 ) {
   const runtime = { self: 'self', nowMs: 0 }
   const ask = vi.fn<JobContext['ask']>(async (node) => {
@@ -23,6 +28,7 @@ function searchWhere(
   const found = findController('job', { runtime, ask, sleep } as never, {
     stages: [async () => provided, async () => living],
     askEach: (nodes, request) => Promise.allSettled(nodes.map(request)),
+    likely,
     pointers: async () => pointed,
   })
   return { found, ask, runtime }
@@ -36,6 +42,17 @@ test.each([3, 2_000])('among %i nodes, asks only the providers and trusts only t
   })
   expect(await found).toBe('n2')
   expect(ask.mock.calls.map(([node]) => node)).toEqual(['self', 'n1', 'n2'])
+})
+
+test.each([
+  ['controls', ['self', 'x']],
+  ['away', ['self', 'x', 'a']],
+  [undefined, ['self', 'x', 'a']],
+] as const)('asks the likely node first, and the providers only if need be: %s', async (part, asked) => {
+  const parts: Record<string, Part> = { x: part, a: 'controls' }
+  const { found, ask } = searchWhere((node) => parts[node], { likely: 'x', provided: ['a'] })
+  expect(await found).toBe(asked.at(-1))
+  expect(ask.mock.calls.map(([node]) => node)).toEqual(asked)
 })
 
 test('falls back to every node without waiting for a sleeping provider', async () => {
