@@ -226,9 +226,11 @@ export class NodeQueue {
     const entriesOf = (plan: Plan | undefined): Entry[] =>
       plan?.starts.map(({ unitId }) => this.#entries.get(unitId)!) ?? []
     const node = this.#node.state()
-    const plan = this.#queue.plan(node)
+    // Every unit needs a core, so a full node need not scan its queue.
+    const isFull = node.free.cores === 0
+    const plan = isFull ? { starts: [] } : this.#queue.plan(node)
     const next = entriesOf(plan)
-    const inTurn = entriesOf(this.#queue.planIfReady(node) ?? plan)
+    const inTurn = isFull ? [] : entriesOf(this.#queue.planIfReady(node) ?? plan)
     this.#inTurn = new Set(inTurn)
     this.#backfilled = new Set(inTurn.filter((entry) => !next.includes(entry)))
     this.#offered = new Set([...next, ...this.#backfilled])
