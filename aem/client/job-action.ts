@@ -64,8 +64,11 @@ export async function sendJobActionToAll(
   const { names, listed, ...parameters } = { names: undefined, listed: undefined, ...request }
   const found = listed?.map((job) => ({ job, grid: context })) ?? (await findTargets(context, names ?? []))
   const states = new Map<string, string>()
+  // A few jobs are handled in the order given. Many share connections.
+  const isMany = found.length > REQUESTS_AT_ONCE
+  const init = isMany ? { headers: { connection: 'keep-alive' } } : {}
   const act = async ({ grid, job: { id } }: Target): Promise<void> => {
-    const job = await sendJobAction(grid, action, { id, ...parameters }).catch((thrown: unknown) => {
+    const job = await sendJobAction(grid, action, { id, ...parameters }, init).catch((thrown: unknown) => {
       const { code, message } = asRoostError(thrown)
       if (!listed || code !== 'CONFLICT') throw thrown
       context.output.progress(`skipped: ${message}`)
@@ -79,13 +82,11 @@ export async function sendJobActionToAll(
       )
     states.set(id, job.state)
   }
-  // A few jobs are handled in the order given.
-  const atOnceCount = found.length > REQUESTS_AT_ONCE ? REQUESTS_AT_ONCE : 1
   // Cancelling a running job first would start one that is about to be cancelled.
   const { first = [], last = [] } = Object.groupBy(found, ({ job }) =>
     action === 'cancel' && !WAITING_STATES.has(job.state) && !isFinal(job.state) ? 'last' : 'first',
   )
-  for (const some of [first, last]) await forEachUntilFailure(some, atOnceCount, act)
+  for (const some of [first, last]) await forEachUntilFailure(some, isMany ? REQUESTS_AT_ONCE : 1, act)
   context.output.document({
     jobs: found.flatMap(({ job: { id } }) => (states.has(id) ? { id, state: states.get(id) } : [])),
   })
