@@ -102,7 +102,8 @@ export class DirectoryPublisher {
     const takeTurn = (view: JobView): boolean => hasOlderNodes || isPlaced(view) || backlogCount++ < BACKLOG_COUNT_MAX
 
     const keys = new Set(listed.map(({ id }) => bucketKeyOf(id)))
-    for (const key of this.#buckets.difference(keys)) {
+    for (const key of this.#buckets) {
+      if (keys.has(key)) continue
       this.#buckets.delete(key)
       providers?.withdraw(key)
     }
