@@ -1,11 +1,12 @@
 import type { z } from 'zod'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
-import { isFinal, signedNameOf, type JobAction, type Span, type JobChanges } from '../protocol/index.ts'
-import type { Job } from '../service/index.ts'
+import { isFinal, isJobId, signedNameOf, type JobAction, type Span, type JobChanges } from '../protocol/index.ts'
+import type { Job, JobList } from '../service/index.ts'
 import { shortId } from './format.ts'
-import { requestJson } from './job-api.ts'
+import { JOBS_COUNT_MAX, requestJson } from './job-api.ts'
 import { findJobs } from './job-grid.ts'
+import { forEachUntilFailure, REQUESTS_AT_ONCE } from './many-requests.ts'
 import { encodeStatement } from './statement.ts'
 
 /** The parameters of a job action, which are signed together with the job id. */
@@ -40,9 +41,6 @@ export async function sendJobAction(
   })
 }
 
-/** Enough requests in flight for the job log to commit them in batches. */
-const ACTIONS_AT_ONCE = 32
-
 /** The jobs that a command acts on: named by the user, or listed by its filters. */
 export type ActionTargets =
   | { readonly names: readonly string[] }
@@ -64,10 +62,13 @@ export async function sendJobActionToAll(
   { describe, ...request }: ActionRequest,
 ): Promise<void> {
   const { names, listed, ...parameters } = { names: undefined, listed: undefined, ...request }
-  const found = listed?.map((job) => ({ job, grid: context })) ?? (await findJobs(context, names ?? []))
+  const found = listed?.map((job) => ({ job, grid: context })) ?? (await findTargets(context, names ?? []))
   const states = new Map<string, string>()
-  const act = async ({ grid, job: { id } }: (typeof found)[number]): Promise<void> => {
-    const job = await sendJobAction(grid, action, { id, ...parameters }).catch((thrown: unknown) => {
+  // A few jobs are handled in the order given. Many share connections.
+  const isMany = found.length > REQUESTS_AT_ONCE
+  const init = isMany ? { headers: { connection: 'keep-alive' } } : {}
+  const act = async ({ grid, job: { id } }: Target): Promise<void> => {
+    const job = await sendJobAction(grid, action, { id, ...parameters }, init).catch((thrown: unknown) => {
       const { code, message } = asRoostError(thrown)
       if (!listed || code !== 'CONFLICT') throw thrown
       context.output.progress(`skipped: ${message}`)
@@ -81,35 +82,38 @@ export async function sendJobActionToAll(
       )
     states.set(id, job.state)
   }
-  // A few jobs are handled in the order given.
-  const atOnceCount = found.length > ACTIONS_AT_ONCE ? ACTIONS_AT_ONCE : 1
   // Cancelling a running job first would start one that is about to be cancelled.
   const { first = [], last = [] } = Object.groupBy(found, ({ job }) =>
     action === 'cancel' && !WAITING_STATES.has(job.state) && !isFinal(job.state) ? 'last' : 'first',
   )
-  for (const some of [first, last]) await forEachUntilFailure(some, atOnceCount, act)
+  for (const some of [first, last]) await forEachUntilFailure(some, isMany ? REQUESTS_AT_ONCE : 1, act)
   context.output.document({
     jobs: found.flatMap(({ job: { id } }) => (states.has(id) ? { id, state: states.get(id) } : [])),
   })
 }
 
-const WAITING_STATES: ReadonlySet<string> = new Set(['submitted', 'queued', 'held'])
+/** From this many full ids on, one list of the unfinished jobs costs less than a lookup of each. */
+const LISTED_FROM_COUNT = 200
 
-/** Throws the first failure, once the tasks that had begun have ended. */
-async function forEachUntilFailure<Item>(
-  items: readonly Item[],
-  atOnceCount: number,
-  task: (item: Item) => Promise<void>,
-): Promise<void> {
-  const failures: unknown[] = []
-  let next = 0
-  const work = async (): Promise<void> => {
-    while (next < items.length && failures.length === 0)
-      await task(items[next++]!).catch((thrown: unknown) => failures.push(thrown))
-  }
-  await Promise.all(Array.from({ length: atOnceCount }, work))
-  if (failures.length > 0) throw failures[0]
+interface Target {
+  readonly job: Pick<Job, 'id' | 'state'>
+  readonly grid: CommandContext
 }
+
+/** Looks up the named jobs, and returns them in the same order. */
+async function findTargets(context: CommandContext, names: readonly string[]): Promise<Target[]> {
+  const isMany = names.filter((name) => isJobId(name)).length >= LISTED_FROM_COUNT
+  // A job that the list lacks, for whatever reason, is looked up by itself, which reports what is wrong.
+  const list = isMany
+    ? await requestJson<JobList>(context, `/jobs?limit=${JOBS_COUNT_MAX}`).catch(() => undefined)
+    : undefined
+  const targets = new Map<string, Target>(list?.jobs.map((job) => [job.id, { job, grid: context }]))
+  const unlisted = names.filter((name) => !targets.has(name))
+  for (const [index, target] of (await findJobs(context, unlisted)).entries()) targets.set(unlisted[index]!, target)
+  return names.map((name) => targets.get(name)!)
+}
+
+const WAITING_STATES: ReadonlySet<string> = new Set(['submitted', 'queued', 'held'])
 
 /** Reads the JSON body of a request from the web console. Throws `USAGE` if it does not match the schema. */
 export async function readActionRequest<Body>(request: Request, schema: z.ZodType<Body>): Promise<Body> {

@@ -67,6 +67,7 @@ export class NodeQueue {
   #turnedAway: { readonly sponsor: string; readonly atMs: number } | undefined
   #first: { readonly foundMs: number; readonly request: UnitRequest } | undefined
   #isPolling = false
+  #looksCount = 0
   #isToSettle = false
 
   constructor(context: JobContext, node: QueuedNode, claims: IdleClaims) {
@@ -172,13 +173,13 @@ export class NodeQueue {
 
   readonly #chanceOf = (unitId: string): number => this.#entries.get(unitId)?.chancePercent ?? 100
 
-  leave(from: PeerId, jobId: JobId): void {
-    const entry = this.#entries.get(idOf(from, jobId))
-    if (!entry) return
-    const isStandby = this.#queue.get(entry.id)?.isStandby
-    this.#forget(entry.id)
-    if (entry.request.gang && this.#offered.has(entry)) this.settle()
-    else if (!isStandby) this.#settleSoon()
+  /** Removes jobs, and replans once they have all gone. */
+  leave(from: PeerId, ...jobIds: readonly JobId[]): void {
+    const entries = jobIds.flatMap((jobId) => this.#entries.get(idOf(from, jobId)) ?? [])
+    const areStandbys = entries.every(({ id }) => this.#queue.get(id)?.isStandby)
+    for (const { id } of entries) this.#forget(id)
+    if (entries.some((entry) => entry.request.gang && this.#offered.has(entry))) this.settle()
+    else if (!areStandbys) this.#settleSoon()
   }
 
   /**
@@ -225,9 +226,11 @@ export class NodeQueue {
     const entriesOf = (plan: Plan | undefined): Entry[] =>
       plan?.starts.map(({ unitId }) => this.#entries.get(unitId)!) ?? []
     const node = this.#node.state()
-    const plan = this.#queue.plan(node)
+    // Every unit needs a core, so a full node need not scan its queue.
+    const isFull = node.free.cores === 0
+    const plan = isFull ? { starts: [] } : this.#queue.plan(node)
     const next = entriesOf(plan)
-    const inTurn = entriesOf(this.#queue.planIfReady(node) ?? plan)
+    const inTurn = isFull ? [] : entriesOf(this.#queue.planIfReady(node) ?? plan)
     this.#inTurn = new Set(inTurn)
     this.#backfilled = new Set(inTurn.filter((entry) => !next.includes(entry)))
     this.#offered = new Set([...next, ...this.#backfilled])
@@ -412,12 +415,17 @@ export class NodeQueue {
 
   /**
    * Evicts the jobs that can no longer start here. Each gets an offer, so that its controller tries a hold, learns the
-   * reason from the refusal, and drops this node.
+   * reason from the refusal, and drops this node. A long queue is checked one part at a time, and in full once a job
+   * is found, because most reasons apply to many.
    */
   #evictUnstartable(): void {
+    const entries = [...this.#entries.values()]
+    const isBlocked = ({ request, jobId }: Entry): boolean => this.#node.queueBlocker(request, jobId) !== undefined
+    const partsCount = Math.ceil(entries.length / CHECKED_AT_ONCE)
+    const part = this.#looksCount++ % partsCount
+    if (!entries.some((entry, index) => index % partsCount === part && isBlocked(entry))) return
     const semaphore = new Semaphore(SENT_AWAY_AT_ONCE)
-    for (const { id, request, jobId, controller } of this.#entries.values()) {
-      if (this.#node.queueBlocker(request, jobId) === undefined) continue
+    for (const { id, jobId, controller } of entries.filter(isBlocked)) {
       this.#forget(id)
       const offering = semaphore.run(() => this.#context.ask(controller, { type: 'offer', jobId }))
       inBackground(this.#context, jobId, offering.catch(unlessStopping))
@@ -480,6 +488,8 @@ const HONOURED_MS = 250
 const SETTLE_MS = 50
 const ESTIMATE_REUSED_MS_MAX = 1_000
 const SENT_AWAY_AT_ONCE = 32
+/** How many entries each look checks. More finds a single job that cannot start sooner, but costs idle CPU time. */
+const CHECKED_AT_ONCE = 250
 
 export interface PlannedPreemption extends Preemption {
   /** Must be called when units are about to be stopped for this job. */
