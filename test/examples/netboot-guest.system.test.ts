@@ -110,7 +110,7 @@ describe.skipIf(isUnavailable)('a PC that boots from the network', { timeout: HA
         ({ name, state, attributes }) => name === 'pc-1' && state === 'alive' && attributes.Room === 'b12',
       )
     await until('the PC has applied its profile', hasProfile, HANG_MS)
-    const command = 'cat /etc/classroom; ls /sys/block | wc -l; echo computed >result.txt'
+    const command = 'cat /etc/classroom; grep -c "[0-9]" /proc/partitions; echo computed >result.txt'
     const { id } = await server.json('run', '--detach', '--where', 'NetworkBoot', '--', 'sh', '-c', command)
     const hasEnded = async (): Promise<boolean> => /done|failed|lost/.test((await server.ask(`/aem/jobs/${id}`)).state)
     await until('the job has ended', hasEnded, HANG_MS)
