@@ -67,7 +67,9 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   // The node's environment modules: their names or, if there are many, a Bloom filter of them.
   ...known(false, 'set', undefined, 'ModuleNames', 'ModuleFilter'),
   // The newest job and catalog formats that the node reads; see `announcedFormat`.
-  ...known(false, 'integer', undefined, 'JobFormat', 'CatalogFormat', 'RepairRate'),
+  ...known(false, 'integer', undefined, 'JobFormat', 'CatalogFormat'),
+  // The owner's limit on the bytes per second that restore copies. Absent if there is none.
+  ...known(false, 'integer', undefined, 'RepairRate'),
   // The kinds of alert notification that the node sends for other members. Absent if it evaluates no alert rules.
   ...known(false, 'set', undefined, 'AlertChannels'),
   // The version of the node's own policy. Absent if it has none.
@@ -161,9 +163,11 @@ const LATER_KEYS: ReadonlySet<string> = new Set([
   'gpudriver',
   'gpuvendors',
   'jobnetwork',
+  'kerberosfor',
   'lenttime',
   'networkonlyfor',
   'pausedforothers',
+  'repairrate',
   'roostavailability',
   'roostversion',
   'roundtripms',

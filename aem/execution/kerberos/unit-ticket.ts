@@ -4,8 +4,9 @@
  * must, so the daemon only renames onto these names and unlinks them. Neither follows a link.
  */
 
-import { chownSync, renameSync, rmSync, unlinkSync, writeFileSync } from 'node:fs'
+import { chownSync, renameSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 import type { Unit } from '../unit.ts'
 
@@ -29,8 +30,7 @@ export function installTicket(
 ): void {
   const staging = join(directory!.path, STAGING_NAME)
   for (const [name, content] of Object.entries({ [CONFIG_NAME]: config, [CACHE_NAME]: cache })) {
-    rmSync(staging, { force: true })
-    writeFileSync(staging, content, { mode: 0o600, flag: 'wx' })
+    writeFileAtomicSync(staging, content, { sync: false })
     if (confinement?.user) chownSync(staging, confinement.user.uid, confinement.user.gid)
     renameSync(staging, join(directory!.tmp, name))
   }
