@@ -88,6 +88,7 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
         `limits dn.exact="${group('reader')}" size=500 size.prtotal=unlimited`,
         `limits dn.exact="${group('limited')}" size=250`,
         `access to dn.exact="${user('hidden')}" by * none`,
+        `access to dn.exact="${group('secret')}" attrs=member by * none`,
         'access to * by users read by anonymous auth',
       ].join('\n'),
       ldif: [
@@ -111,6 +112,8 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
         ofNames('outer', [group('inner'), user('user1')]),
         ofNames('strangers', [user('user1')]),
         ofNames('partly', [user('asmith'), user('hidden')]),
+        ofNames('secret', [user('bjones')]),
+        ofNames('around', [user('asmith'), group('secret')]),
         ofNames('ranged', [user('asmith')], `member;range=0-0: ${user('user1')}`),
       ].join(''),
     })
@@ -154,6 +157,7 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
     ['a group without members of the grid', { groups: { kept: group('strangers') } }, 'has no member of the grid'],
     ['a missing group', { groups: { kept: group('gone') } }, 'does not exist'],
     ['an unreadable user', { groups: { kept: group('partly') } }, `cannot be read: ${user('hidden')}`],
+    ['a nested group with unreadable members', { groups: { kept: group('around') } }, `read: ${group('secret')}`],
     [
       'an anonymous search that sees nothing',
       { 'bind-dn': undefined, 'password-file': undefined },

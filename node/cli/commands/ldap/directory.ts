@@ -61,6 +61,7 @@ export class LdapDirectory {
       const isGroup = entry !== undefined && isGroupEntry(entry)
       if (dn === name && !isGroup) throw failure(`${name} is not a group, does not exist, or is unreadable`)
       if (entry && isGroup) {
+        if (dn !== name && hidesMembers(entry)) missing.add(dn)
         for (const member of membersOf(entry))
           if (!names.has(member.toLowerCase())) names.set(member.toLowerCase(), member)
         for (const login of entry.get('memberuid') ?? []) {
@@ -119,6 +120,12 @@ export class LdapDirectory {
 function isGroupEntry(entry: LdapEntry): boolean {
   const has = (pattern: RegExp): boolean => (entry.get('objectclass') ?? []).some((name) => pattern.test(name))
   return has(/^(posixGroup|group|groupOf\w+)$/i) && !has(/^posixAccount$/i)
+}
+
+/** RFC 4519 demands a member in these classes, so a reply without one may have left them out. */
+function hidesMembers(group: LdapEntry): boolean {
+  const needsMember = (group.get('objectclass') ?? []).some((name) => /^groupOf(Unique)?Names$/i.test(name))
+  return needsMember && !group.has('member') && !group.has('uniquemember')
 }
 
 /** Returns the names that a group lists. An empty one is a placeholder, since the schema demands a member. */
