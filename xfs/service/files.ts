@@ -1,5 +1,5 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import { Abort, asRoostError, RoostError } from '../../overlay/index.ts'
+import { Abort, asRoostError, isEphemeral, RoostError } from '../../overlay/index.ts'
 import {
   BLOCK_BYTES,
   HISTORY_FORMAT,
@@ -89,7 +89,7 @@ export class Files {
       this.#dependencies.volumes.probeAll(options),
       this.#dependencies.host.grid.census(),
     ])
-    const downNodes = nodes.flatMap(({ name, state }) => (state === 'alive' ? [] : name)).sort()
+    const downNodes = nodes.flatMap((node) => (node.state === 'alive' || isEphemeral(node) ? [] : node.name)).sort()
     return {
       volumes,
       ...(buckets && { buckets }),

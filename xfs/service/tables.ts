@@ -1,5 +1,5 @@
 import type { Host, Table, TableRow } from '../../overlay/contract/index.ts'
-import { asRoostError, Semaphore, tableColumns } from '../../overlay/index.ts'
+import { asRoostError, isEphemeral, Semaphore, tableColumns } from '../../overlay/index.ts'
 import type { Files } from './files.ts'
 
 const CATALOGS_AT_ONCE_MAX = 16
@@ -47,8 +47,8 @@ export function fileTables(
     async *rows({ report }) {
       const { volumes: names, unreachable = [], isIncomplete } = await files.volumes()
       if (isIncomplete) report({ id: 'the volume directory', problem: 'the search did not finish' })
-      for (const { id, state } of (await host.grid.census()).nodes)
-        if (state !== 'alive' && !host.trust.isNodeRemoved?.(id))
+      for (const { id, state, attributes } of (await host.grid.census()).nodes)
+        if (state !== 'alive' && !isEphemeral({ attributes }) && !host.trust.isNodeRemoved?.(id))
           report({ id, problem: 'it is down, and volumes that only it stores are missing' })
       for (const { name, reason } of unreachable) report({ id: `volume ${name}`, problem: reason })
       const permits = new Semaphore(CATALOGS_AT_ONCE_MAX)

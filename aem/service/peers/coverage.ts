@@ -1,5 +1,5 @@
 import type { Groups, Nodes } from '../../../overlay/contract/index.ts'
-import { asRoostError, isAway, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, isAway, isEphemeral, type PeerId } from '../../../overlay/index.ts'
 import { describeUnavailableLog, type JobLogStatus } from '../../protocol/index.ts'
 import type { JobList } from '../http/index.ts'
 
@@ -28,7 +28,8 @@ export function unreachedNode(node: PeerId, thrown: unknown): UnreachedNode {
  * are away are listed, but do not count towards that half.
  */
 export function nodeCoverage(failed: readonly UnreachedNode[], { nodes, groups }: GridView): Coverage {
-  const members = nodes.list()
+  // An ephemeral node that is off has kept nothing.
+  const members = nodes.list().filter((node) => node.state === 'alive' || !isEphemeral(node))
   const missing = new Map(failed.map((entry) => [entry.node, entry]))
   for (const { id, name, state, attributes } of members)
     if (isAway({ state, attributes })) missing.set(id, { node: id, name, reason: 'it is away' })

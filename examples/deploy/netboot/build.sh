@@ -134,7 +134,8 @@ write_machines() {
   mkdir -m 700 "$new/private" "$own" "$new/keys"
   [ ! -e "$out/current" ] || cp -a "$out/current/keys/." "$new/keys"
   roost invite --role node --uses ${#macs[@]} --ttl "$ttl" --label NetworkBoot=true --json >"$new/private/reply" ||
-    fail 'no ticket was issued, so nothing has changed' 'run this as a member of the grid, with the daemon running'
+    fail 'no ticket was issued, so nothing has changed' \
+      'give --ttl a time of at most 30d, such as 7d, and run this as a member of the grid, with the daemon running'
   grep -o 'roost1-[[:alnum:]_-]*' "$new/private/reply" | sed -n 1p >"$own/ticket"
   sed -n 's/.*"id": *"\([0-9a-f]*\)".*/\1/p' "$new/private/reply" >"$new/ticket-id"
   for index in "${!macs[@]}"; do

@@ -92,6 +92,12 @@ test('it holds no replica, file, backup or ticket, so the grid works on after it
   await server.json('object', 'put', 'k', 'w', '--space', 'notes')
   await server.json('space', 'create', 'morning')
   expect(await server.run('logs', id)).toMatchObject({ status: 0, stdout: 'hello\n' })
+  for (const words of [
+    ['ps', '--all'],
+    ['fs', 'ls'],
+    ['sql', 'select name from volumes'],
+  ])
+    expect(await server.run(...words)).toMatchObject({ status: 0, stderr: '' })
 })
 
 test('it is the same node at every boot, applies its profile again, and leaves a sound audit log', async () => {
