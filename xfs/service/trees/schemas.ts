@@ -65,7 +65,7 @@ export const smallFilesSchema = z.object({
     .max(PARCELLED_COUNT_MAX),
 })
 
-const bytesCount = z.coerce.number().int().min(0)
+const bytesCount = z.coerce.number().int().min(0).default(0)
 export const roomQuerySchema = z.object({
   sizeBytes: bytesCount.openapi({ description: 'What the upload adds to the sizes of the files.' }),
   dataBytes: bytesCount.openapi({ description: 'The same without holes.' }),
