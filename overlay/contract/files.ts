@@ -94,8 +94,11 @@ export interface BorrowedVolume {
   storesOf(path: string): Promise<ReadonlyMap<PeerId, number>>
   /** Copies the data at `path` to `node`, as far as the volume allows extra replicas. */
   bring(path: string, node: PeerId): Promise<void>
-  /** Asks for the files at and below `path` that are only in an archive, and does not wait. Call it again for news. */
-  recall?(path: string): Promise<RecallProgress>
+  /**
+   * Asks for the files at and below `path` that are only in an archive, and does not wait. Call it again for news. With
+   * `only`, asks just for those at and below these paths, which lie in `path` and need not exist.
+   */
+  recall?(path: string, only?: readonly string[]): Promise<RecallProgress>
 }
 
 export interface RecallProgress {

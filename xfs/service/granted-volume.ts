@@ -141,9 +141,10 @@ class GrantedVolume implements BorrowedVolume {
         )
   }
 
-  async recall(path: string): Promise<RecallProgress> {
+  async recall(path: string, only?: readonly string[]): Promise<RecallProgress> {
     const { filesCount, transfers, errors } = await this.#dependencies.archives.recall(this.#volume, path, {
       isRepeated: true,
+      only,
     })
     return { filesCount, problem: (errors[0] ?? transfers.find(({ error }) => error)?.error)?.message }
   }

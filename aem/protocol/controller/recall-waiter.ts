@@ -1,6 +1,6 @@
 import { backoffMs } from '../../../overlay/index.ts'
 import { shorten } from '../base/index.ts'
-import { volumeInputsOf } from '../jobspec/index.ts'
+import { variantsOf, volumeInputsOf } from '../jobspec/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, missedDeadline, RECALL_REASON, type JobView } from '../model/index.ts'
 import { retryForever, type JobContext, type JobInputs } from '../ports/index.ts'
@@ -18,7 +18,12 @@ export async function waitForRecall(
   job: ControlledJob,
   onWait: () => void,
 ): Promise<boolean> {
-  const paths = volumeInputsOf(job.view.description)
+  const { description, array } = job.view
+  // An array asks for the files of all its elements at once, so that each bundle is fetched once.
+  const paths = volumeInputsOf(description).map((input) => ({
+    ...input,
+    variants: array && variantsOf(input.path, description),
+  }))
   if (!inputs || paths.length === 0) return false
   const mayWait = (view: JobView): boolean =>
     !isFinal(view.state) && !view.cancelling && !view.held && !missedDeadline(view, context.runtime.wallMs)

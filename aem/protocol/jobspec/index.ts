@@ -75,6 +75,7 @@ export {
   sandboxUrl,
   type RemoteFile,
   type SandboxFile,
+  variantsOf,
   volumeInputsOf,
   type VolumePath,
   volumePathOf,

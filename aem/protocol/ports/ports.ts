@@ -219,8 +219,11 @@ export interface JobInputs {
   /** Copies the inputs to a node, if their volumes allow it. */
   bring(statement: NonNullable<Plain>, node: PeerId): Promise<void>
   /** Asks for those files at these paths that are only in an archive. It never fails. */
-  recall(statement: NonNullable<Plain>, paths: readonly VolumePath[]): Promise<InputRecall>
+  recall(statement: NonNullable<Plain>, paths: readonly RecalledPath[]): Promise<InputRecall>
 }
+
+/** An input. If its path has an array's parameters, `variants` are the paths that it stands for. */
+type RecalledPath = VolumePath & { readonly variants?: readonly string[] | undefined }
 
 /** Whether a job's inputs are being recalled. It is unknown while a volume does not answer. */
 export type InputRecall =

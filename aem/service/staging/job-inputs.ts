@@ -14,6 +14,12 @@ const INPUTS_COUNT_MAX = 4
 const RECALL_MS = 1_000
 const RECALLS_COUNT_MAX = 1_000
 
+interface Asked {
+  readonly atMs: number
+  readonly statement: unknown
+  readonly reply: Promise<RecallProgress | undefined>
+}
+
 /** Returns the data locality port, which finds the nodes that store a job's inputs and copies inputs to a node. */
 export function jobInputs(files: GridFiles, check: CheckStatement): JobInputs {
   const inputsOf = (statement: NonNullable<Plain>) => {
@@ -26,30 +32,32 @@ export function jobInputs(files: GridFiles, check: CheckStatement): JobInputs {
         return { volume: files.borrow(owner, grant), path }
       })
   }
-  const recalls = new BoundedMap<
-    string,
-    { readonly atMs: number; readonly asked: Promise<RecallProgress | undefined> }
-  >(RECALLS_COUNT_MAX)
-  const recallOnce = (key: string, ask: () => Promise<RecallProgress> | undefined) => {
-    const [known, atMs] = [recalls.get(key), performance.now()]
-    if (known && atMs - known.atMs < RECALL_MS) return known.asked
-    const asked = Promise.resolve(ask())
-    recalls.set(key, { atMs, asked })
-    return asked
+  const recalls = new BoundedMap<string, Asked>(RECALLS_COUNT_MAX)
+  const recallOnce = async (key: string, statement: unknown, ask: () => Promise<RecallProgress> | undefined) => {
+    const known = recalls.get(key)
+    if (known && performance.now() - known.atMs < RECALL_MS) {
+      const progress = await known.reply
+      // A file may have been freed between an earlier job's question and this job's submission.
+      if (progress?.filesCount || known.statement === statement) return progress
+    }
+    const reply = Promise.resolve(ask())
+    recalls.set(key, { atMs: performance.now(), statement, reply })
+    return reply
   }
   return {
     async recall(statement, paths) {
       let isUnknown = false
       const pending: string[] = []
       let grants: ReturnType<typeof VerifiedSubmission.verify> | undefined
-      for (const { volume, path } of paths)
+      for (const { volume, path, variants } of paths)
         try {
           grants ??= VerifiedSubmission.verify(statement, check)
           const { owner, submission } = grants
           const grant = submission.loans!.find((one) => one.volume === volume)!
-          const progress = await recallOnce(`${owner} ${volume}:${path}`, () =>
-            files.borrow(owner, grant).recall?.(path),
-          )
+          const lent = () => files.borrow(owner, grant)
+          const progress = await (variants
+            ? lent().recall?.(path.slice(0, path.lastIndexOf('/', path.indexOf('{')) + 1), variants)
+            : recallOnce(`${owner} ${volume}:${path}`, statement, () => lent().recall?.(path)))
           if (progress?.filesCount) pending.push([`${volume}:${path}`, progress.problem].filter(Boolean).join('; '))
         } catch (thrown) {
           // Staging reports a path that is missing or closed. An older catalog, which rejects the query, has no archives.

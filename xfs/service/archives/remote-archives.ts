@@ -2,7 +2,7 @@ import { z } from '@hono/zod-openapi'
 import { boundedJson } from '../../../lib/http/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { asRoostError, errorFromRecord, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { nodeName, type VolumeSession } from '../../protocol/index.ts'
+import { nodeName, type ArchiveEntry, type VolumeSession } from '../../protocol/index.ts'
 import { STATEMENT_HEADER } from '../members.ts'
 import { transferSchema, type TransferReport } from '../transfers/index.ts'
 import { RECALLED_COUNT_MAX, type NewArchiving, type NewRecall, type Recalls } from './schemas.ts'
@@ -11,6 +11,12 @@ const ASK_MS = 60_000
 const REPLY_BYTES_MAX = 1_048_576
 
 const transfersSchema = z.object({ transfers: z.array(transferSchema) })
+
+interface RecallOptions {
+  readonly isRepeated?: boolean
+  /** Limits the recall to some paths below the given one. */
+  readonly only?: readonly string[] | undefined
+}
 
 /** Reaches the archives of any machine, including this one. */
 export class RemoteArchives {
@@ -34,7 +40,11 @@ export class RemoteArchives {
    * Asks for the recall of all freed files at and below a path. Asking again starts nothing new. The archives' machines
    * get the keys of these files' maps, and nothing with which they could act for the member.
    */
-  async recall(volume: VolumeSession, path: string, { isRepeated = false } = {}): Promise<Recalls> {
+  async recall(
+    volume: VolumeSession,
+    path: string,
+    { isRepeated = false, only }: RecallOptions = {},
+  ): Promise<Recalls> {
     const recalls: Recalls = { filesCount: 0, bytes: 0, closedCount: 0, transfers: [], errors: [] }
     const batches = new Map<string, { readonly node: PeerId; readonly request: NewRecall }>()
     const send = async (group: string): Promise<void> => {
@@ -50,7 +60,7 @@ export class RemoteArchives {
         recalls.errors.push({ ...asRoostError(thrown).toJSON() })
       }
     }
-    for await (const { contents, copy, sizeBytes } of volume.listForArchive(path, { isFreedOnly: true })) {
+    for await (const { contents, copy, sizeBytes } of listFreed(volume, path, only)) {
       if (!contents || !copy) {
         recalls.closedCount++
         continue
@@ -85,4 +95,21 @@ export class RemoteArchives {
     if (!response.ok) throw errorFromRecord(reply?.error)
     return reply
   }
+}
+
+/** Lists freed files. Many paths in `only` cost a single query if nothing below `top` is freed. */
+async function* listFreed(
+  volume: VolumeSession,
+  top: string,
+  only: readonly string[] | undefined,
+): AsyncGenerator<ArchiveEntry, void, void> {
+  const list = (path: string) => volume.listForArchive(path, { isFreedOnly: true })
+  if (!only) return yield* list(top)
+  if ((await list(top).next()).done) return
+  for (const path of only)
+    try {
+      yield* list(path)
+    } catch (thrown) {
+      if (!['EACCES', 'ENOENT', 'ENOTDIR'].includes(asRoostError(thrown).code)) throw thrown
+    }
 }

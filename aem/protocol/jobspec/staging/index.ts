@@ -31,6 +31,7 @@ export {
   readTransfers,
   stagingUrlsOf,
   transfersOf,
+  variantsOf,
   type Login,
   type Logins,
   type Transfers,

@@ -134,8 +134,7 @@ export function transfersOf({ array, wholeArray, stage, tasks }: StagedJob, unit
   const { jobId = '', index } = parseUnitId(unitId) ?? {}
   const position =
     parameters && array ? (IndexSet.of(wholeArray ?? array).positionOf(parseElementId(jobId)?.element ?? -1) ?? -1) : -1
-  const fill = (text: string): string =>
-    text.replaceAll(PLACEHOLDER, (all, name: string) => parameters?.[name]?.[position] ?? all)
+  const fill = (text: string): string => withParameters(text, parameters, position)
   const uploads = upload
     .filter(({ url }) => index === 0 || url.includes('{unit}'))
     .map((file) => {
@@ -150,6 +149,16 @@ export function transfersOf({ array, wholeArray, stage, tasks }: StagedJob, unit
     ...(hasResults && uploads.length > 0 && { uploads }),
     ...(logins && { logins }),
   }
+}
+
+/** Returns what a text of `stage.from` becomes for the elements of an array, or undefined if it has no parameters. */
+export function variantsOf(text: string, { stage: { parameters = {} } }: StagedJob): string[] | undefined {
+  const [, values] = Object.entries(parameters).find(([name]) => text.includes(`{${name}}`)) ?? []
+  return values && [...new Set(values.map((_, position) => withParameters(text, parameters, position)))]
+}
+
+function withParameters(text: string, parameters: StagedJob['stage']['parameters'], position: number): string {
+  return text.replaceAll(PLACEHOLDER, (all, name: string) => parameters?.[name]?.[position] ?? all)
 }
 
 /** Returns every source and destination in a job's `stage`. */

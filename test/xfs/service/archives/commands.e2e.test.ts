@@ -119,3 +119,16 @@ test('a job waits for the recall of its input without being placed', async () =>
   expect(await nas.run('wait', id, array)).toMatchObject({ status: 0 })
   expect((await nas.run('logs', id)).stdout).toBe('from bob')
 })
+
+test('an array recalls the files that its parameters name, and no others', async () => {
+  await nas.json('fs', 'mkdir', 'lab:/runs')
+  for (const name of ['x', 'y', 'z']) await put(`/runs/${name}.dat`, name)
+  expect(await archive('/runs')).toMatchObject({ status: 0 })
+  const stage = { from: { in: 'lab:/runs/{F}.dat' }, parameters: { F: ['x', 'missing', 'y'] } }
+  const stdin = JSON.stringify({ run: 'cat in', array: '0-2', stage })
+  const { id } = JSON.parse((await nas.runWith({ stdin }, '--json', 'submit', '-')).stdout)
+  await nas.run('wait', id)
+  for (const [element, stdout] of Object.entries({ 0: 'x', 2: 'y' }))
+    expect(await nas.run('logs', `${id}_${element}`)).toMatchObject({ status: 0, stdout })
+  expect([await stateOf('/runs/x.dat'), await stateOf('/runs/z.dat')]).toEqual(['copied', 'freed'])
+})
