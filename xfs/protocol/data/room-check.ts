@@ -22,7 +22,7 @@ export async function requireRoom(
 ): Promise<void> {
   const spaces = await measureAll(dependencies)
   if (!spaces.some((space) => space?.trashBytes)) return
-  if (!fits(sizeBytes - (await currentSize(volume, path)), spaces.map(roomOf), (await volume.known()).quorumCount))
+  if (!fits(sizeBytes - (await currentSize(volume, path)), spaces.map(roomOf), await volume.known()))
     throw new RoostError(
       'ENOSPC',
       `not enough space for volume ${volume.name}: ${path} would not fit even without the trash`,
@@ -35,7 +35,8 @@ export async function requireRoomForUpload(
   volume: VolumeSession,
   { sizeBytes, dataBytes }: { readonly sizeBytes: number; readonly dataBytes: number },
 ): Promise<void> {
-  const { quotaBytes, usedBytes, quorumCount, where, isOffline } = await volume.info()
+  const info = await volume.info()
+  const { quotaBytes, usedBytes, quorumCount, where, isOffline } = info
   if (quotaBytes && usedBytes + sizeBytes > quotaBytes)
     throw new RoostError(
       'EDQUOT',
@@ -45,9 +46,9 @@ export async function requireRoomForUpload(
   const stores = all.matching(where)
   const free = (await stores.offers()).map(({ freeBytes }) => freeBytes)
   // Measuring reads every catalog, so it is left for close cases.
-  if (free.length >= quorumCount && fits(dataBytes, free, quorumCount)) return
+  if (free.length >= quorumCount && fits(dataBytes, free, info)) return
   if (free.length > 0 && free.every((freeBytes) => freeBytes >= dataBytes)) return
-  if (!fits(dataBytes, (await measureAll({ stores, measure })).map(roomOf), quorumCount))
+  if (!fits(dataBytes, (await measureAll({ stores, measure })).map(roomOf), info))
     throw new RoostError(
       'ENOSPC',
       `not enough space for volume ${volume.name}: the upload needs at least ${bytesText(dataBytes)}, which would not fit even without the trash`,
@@ -63,10 +64,22 @@ function roomOf(space: StoreSpace | undefined): number {
   return space ? space.freeBytes + space.usedBytes - space.liveBytes - space.snapshotBytes : Infinity
 }
 
-/** Reports whether stores with this much room can take a write quorum of copies, each on another store. */
-function fits(bytesCount: number, rooms: readonly number[], quorumCount: number): boolean {
+/**
+ * Reports whether stores with this much room can take the data. Writes make all copies while they can, so a quorum of
+ * copies is enough only if the largest stores can each take everything.
+ */
+export function fits(
+  bytesCount: number,
+  rooms: readonly number[],
+  { copiesCount, quorumCount }: { readonly copiesCount: number; readonly quorumCount: number },
+): boolean {
   const roomBytes = rooms.reduce((sum, bytes) => sum + Math.min(bytes, bytesCount), 0)
-  return bytesCount <= 0 || roomBytes >= Math.min(quorumCount, rooms.length) * bytesCount
+  const wholeCount = rooms.filter((bytes) => bytes >= bytesCount).length
+  return (
+    bytesCount <= 0 ||
+    roomBytes >= Math.min(copiesCount, rooms.length) * bytesCount ||
+    wholeCount >= Math.min(quorumCount, rooms.length)
+  )
 }
 
 async function currentSize(volume: VolumeSession, path: string): Promise<number> {
