@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { RoostError, Throttle } from '../../overlay/index.ts'
+import { RoostError, Semaphore, Throttle } from '../../overlay/index.ts'
 
 /** Streams are paced in pieces that take about this long. */
 const PIECE_MS = 100
+/** The daemon paces whole chunks. Below this rate, its pauses would look like a stalled upload. */
+const LENT_RATE_MIN = 100 * 1_024
 
 export interface LimitOptions {
   /** A rate as rsync writes it. */
@@ -13,6 +15,7 @@ export interface LimitOptions {
 export class BandwidthLimit {
   readonly #bytesPerS: number
   readonly #throttle: Throttle
+  readonly #turn = new Semaphore(1)
 
   constructor(bytesPerS: number, signal: AbortSignal) {
     this.#bytesPerS = bytesPerS
@@ -27,7 +30,16 @@ export class BandwidthLimit {
 
   /** Resolves when this many bytes may pass. */
   take(bytesCount: number): Promise<void> {
-    return this.#throttle.take(bytesCount, this.#bytesPerS)
+    return this.#turn.run(() => this.#throttle.take(bytesCount, this.#bytesPerS))
+  }
+
+  get canLend(): boolean {
+    return this.#bytesPerS >= LENT_RATE_MIN
+  }
+
+  /** Gives the whole rate to a transfer that the daemon paces. All other data waits meanwhile. */
+  lend<Result>(transfer: (bytesPerS: number) => Promise<Result>): Promise<Result> {
+    return this.#turn.run(() => transfer(this.#bytesPerS))
   }
 
   /** Yields copies of a buffer's pieces, each when it may pass. The consumer may free them. */

@@ -226,18 +226,21 @@ export class GridFiles {
       mode = NEW_MODE,
       sizeBytes,
       modifiedMs,
+      bytesPerS,
       headers = {},
     }: {
       readonly method?: 'PUT' | 'PATCH' | 'POST'
       readonly mode?: number | undefined
       readonly sizeBytes?: number
       readonly modifiedMs?: number
+      readonly bytesPerS?: number | undefined
       readonly headers?: Headers
     } = {},
   ): Promise<FileEntry> {
     const size = sizeBytes === undefined ? '' : `&sizeBytes=${sizeBytes}`
     const time = modifiedMs === undefined ? '' : `&modifiedMs=${modifiedMs}`
-    const url = `${fileRouteOf(location)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}${size}${time}`
+    const rate = bytesPerS === undefined ? '' : `&bytesPerSecond=${Math.round(bytesPerS)}`
+    const url = `${fileRouteOf(location)}?mode=${(mode & 0o777).toString(8).padStart(3, '0')}${size}${time}${rate}`
     const body = bytes instanceof Uint8Array ? bytes : ReadableStream.from(bytes)
     const init = { method, body, headers, duplex: 'half' }
     return (await (await this.#fetch(location.volume, url, init as RequestInit)).json()) as FileEntry

@@ -27,10 +27,13 @@ export class Tally {
     this.#expectedBytes += sizeBytes
   }
 
-  /** Passes a stream through and counts its bytes. */
-  async *counting(body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
+  /** Passes a stream through and counts its bytes. It obeys the limit, unless the receiver does that. */
+  async *counting(
+    body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    { isPacedLater = false } = {},
+  ): AsyncGenerator<Uint8Array, void, void> {
     for await (const whole of body)
-      for await (const bytes of this.limit?.paced(whole) ?? [whole]) {
+      for await (const bytes of this.limit && !isPacedLater ? this.limit.paced(whole) : [whole]) {
         this.bytes(bytes.length)
         yield bytes
       }

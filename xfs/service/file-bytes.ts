@@ -92,11 +92,13 @@ export async function putFile({ files }: Writers, location: FileLocation, contex
   const { volume, path, member } = location
   const options = await optionsOf(files, location, context)
   const expectedBytes = Number(context.req.header('content-length') ?? context.req.query('sizeBytes'))
+  const bytesPerS = Number(context.req.query('bytesPerSecond'))
   const written = files.write(volume, path, bodyOf(context, context.env.chunks), {
     ...options,
     member,
     modifiedMs: timeOf(context.req.query('modifiedMs')),
     ...(Number.isSafeInteger(expectedBytes) && { expectedBytes }),
+    ...(bytesPerS >= 1 && { bytesPerS }),
   })
   return respondToWrite(written, context)
 }

@@ -143,7 +143,15 @@ const conditions = optionalTexts('If-Match', 'If-None-Match', 'If-Unmodified-Sin
 const readHeaders = conditions.extend(optionalTexts('If-Modified-Since', 'If-Range', 'Range').shape)
 const writeHeaders = conditions.extend(optionalTexts('Content-MD5', 'Content-Range').shape)
 const partQuery = optionalTexts('mode')
-const putQuery = partQuery.extend({ modifiedMs: z.int().optional(), sizeBytes: z.int().optional() })
+const putQuery = partQuery.extend({
+  modifiedMs: z.int().optional(),
+  sizeBytes: z.int().optional(),
+  bytesPerSecond: z
+    .int()
+    .min(1)
+    .optional()
+    .openapi({ description: 'Limits the rate of the data that the stores lack.' }),
+})
 const fileParams = z.object({
   volume: z.string(),
   path: z.string().openapi({ description: 'The path within the volume. Slashes need no encoding.' }),

@@ -20,6 +20,7 @@ const LIMITED_CONCURRENCY = 4
 export function upload(from: LocalTree, to: VolumeTree, tally: Tally, { readsBack = false } = {}): FileCopier {
   const parcels = new ParcelledUploads(to, tally)
   const slots = new RequestSlots(tally.limit ? LIMITED_CONCURRENCY : UPLOAD_CONCURRENCY)
+  let canPace: Promise<boolean> | undefined
   const copyAlone = async (source: TreeEntry, path: string, mode: number): Promise<TreeEntry> => {
     if (source.sizeBytes <= READ_BYTES) {
       const bytes = await readLocal(source.path, () => readFileSync(source.path))
@@ -29,10 +30,13 @@ export function upload(from: LocalTree, to: VolumeTree, tally: Tally, { readsBac
       return entry
     }
     tally.expect(source.sizeBytes)
-    const file = await openLocalFile(source.path)
-    return tally.written(
-      await to.write(path, disposable(tally.counting(file)), { ...source, mode }).finally(() => file.destroy()),
-    )
+    const send = async (bytesPerS?: number): Promise<TreeEntry> => {
+      const file = await openLocalFile(source.path)
+      const bytes = disposable(tally.counting(file, { isPacedLater: bytesPerS !== undefined }))
+      return tally.written(await to.write(path, bytes, { ...source, mode }, bytesPerS).finally(() => file.destroy()))
+    }
+    // Only the daemon knows what an interrupted attempt has left on the stores.
+    return tally.limit?.canLend && (await (canPace ??= to.canPace())) ? tally.limit.lend(send) : send()
   }
   return {
     from,

@@ -99,9 +99,20 @@ export class VolumeTree implements Tree {
     path: string,
     bytes: Bytes,
     { mode, sizeBytes, modifiedMs }: Pick<TreeEntry, 'mode' | 'sizeBytes' | 'modifiedMs'>,
+    bytesPerS?: number,
   ): Promise<TreeEntry> {
-    const entry = await this.grid.write({ volume: this.volume, path }, bytes, { mode, sizeBytes, modifiedMs })
+    const entry = await this.grid.write({ volume: this.volume, path }, bytes, {
+      mode,
+      sizeBytes,
+      modifiedMs,
+      bytesPerS,
+    })
     return toTreeEntry(path, { ...entry, name: posix.basename(path) })
+  }
+
+  /** Whether the daemon obeys the rate in `write`, which came with the route `room`. */
+  async canPace(): Promise<boolean> {
+    return (await this.#send('GET', 'room', {}).catch(ifUnsupported)) !== undefined
   }
 
   /** Writes small files together. A file without a `mode` in the result must be written by itself. */

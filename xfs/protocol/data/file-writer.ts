@@ -1,4 +1,11 @@
-import { asRoostError, RoostError, Semaphore, type AbortSignalLike, type PeerId } from '../../../overlay/index.ts'
+import {
+  asRoostError,
+  RoostError,
+  Semaphore,
+  Throttle,
+  type AbortSignalLike,
+  type PeerId,
+} from '../../../overlay/index.ts'
 import type { ParcelledObject } from '../parcel.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, ORPHAN_MS, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
@@ -54,6 +61,8 @@ export interface WriteOptions {
   readonly modifiedMs?: number | undefined
   /** The file's size, if known. A file that would exceed the quota is then rejected before it is uploaded. */
   readonly expectedBytes?: number | undefined
+  /** Limits the average rate. Holes, and chunks that the stores already have, do not count. */
+  readonly bytesPerS?: number | undefined
   readonly signal: AbortSignalLike
 }
 
@@ -70,7 +79,7 @@ export interface UploadOptions {
   readonly signal: AbortSignalLike
 }
 
-export interface StreamOptions extends Pick<UploadOptions, 'path' | 'signal'> {
+export interface StreamOptions extends Pick<UploadOptions, 'path' | 'signal'>, Pick<WriteOptions, 'bytesPerS'> {
   /** Called at intervals during a large upload, with the size so far. It throws if the commit would fail. */
   readonly check?: (sizeBytes: number) => Promise<void>
   /** Whether to ask the stores for each chunk before sending it; see `Resumption`. */
@@ -137,11 +146,18 @@ export class FileWriter {
     volume: VolumeSession,
     path: string,
     body: AsyncIterable<Uint8Array>,
-    { mode, ifVersion, modifiedMs, expectedBytes = 0, signal }: WriteOptions,
+    { mode, ifVersion, modifiedMs, expectedBytes = 0, bytesPerS, signal }: WriteOptions,
   ): Promise<Entry> {
     const check = (sizeBytes: number): Promise<void> =>
       requireWritable(volume, { path, sizeBytes: Math.max(expectedBytes, sizeBytes), ifVersion })
-    const uploaded = await this.upload(volume, body, { path, check, expectedBytes, isResumable: true, signal })
+    const uploaded = await this.upload(volume, body, {
+      path,
+      check,
+      expectedBytes,
+      isResumable: true,
+      bytesPerS,
+      signal,
+    })
     const time = modifiedMs !== undefined && (await volume.known()).format !== undefined && { modifiedMs }
     const { entry } = await volume
       .execute('entry', {
@@ -168,7 +184,7 @@ export class FileWriter {
   async upload(
     volume: VolumeSession,
     body: AsyncIterable<Uint8Array>,
-    { path, check, expectedBytes = 0, isResumable, signal }: StreamOptions,
+    { path, check, expectedBytes = 0, isResumable, bytesPerS, signal }: StreamOptions,
   ): Promise<Attested & { readonly map?: number; readonly sizeBytes: number }> {
     const ending = new LinkedAbort(signal)
     let failure: unknown
@@ -182,6 +198,8 @@ export class FileWriter {
     let sizeBytes = 0
     let resumption: Resumption | undefined
     let holesBytes = 0
+    const { runtime, sleep } = this.#dependencies.host
+    const throttle = new Throttle({ nowMs: () => runtime.nowMs, sleep })
     let roomCheck: Promise<void> | undefined
     const checkRoom = (): Promise<void> | undefined => {
       const { measure } = this.#dependencies
@@ -213,6 +231,7 @@ export class FileWriter {
           await check?.(sizeBytes + bytes.length)
           if (isResumable) resumption ??= new Resumption()
         }
+        const mayBeThere = resumption?.isFinding
         const sent = await this.begin(volume, bytes, { path, offers, resumption, checkRoom, signal: ending })
         if (sent.hash === '') holesBytes += bytes.length
         sent.all.then(() => this.#recycleBuffer(bytes)).catch(() => {})
@@ -220,6 +239,9 @@ export class FileWriter {
         if (failure !== undefined) throw failure
         unregistered.push(sent)
         sizeBytes += bytes.length
+        if (!bytesPerS || sent.hash === '') continue
+        if (mayBeThere) await sent.enough
+        if (!(mayBeThere && resumption?.isFinding)) await throttle.take(sent.bytes, bytesPerS)
       }
       await staging
       return { sizeBytes, ...(map !== undefined && { map }), ...attestedOf(await this.settle(unregistered)) }

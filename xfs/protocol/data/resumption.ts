@@ -14,6 +14,11 @@ const MISSED_COUNT_MAX = 24
 export class Resumption {
   #missedCount = 0
 
+  /** Whether no probe has missed since the last one that succeeded. */
+  get isFinding(): boolean {
+    return this.#missedCount === 0
+  }
+
   /** Calls `put(true)` to probe for an existing object, and `put(false)` to upload it if necessary. */
   async put<Result>(put: (isThere: boolean) => Promise<Result>): Promise<Result> {
     if (this.#missedCount < MISSED_COUNT_MAX)

@@ -55,6 +55,19 @@ test('resumes an interrupted write, even after a daemon restart', SLOW, async ()
   expect((await fixture.storesOf('/a')).map((stores) => stores.length)).toEqual(Array(40).fill(2))
 })
 
+test('a rate limit counts only the chunks that the stores lack', SLOW, async () => {
+  const fixture = await VolumeFixture.begin()
+  const secondsFor = async (path: string, chunksCount: number): Promise<number> => {
+    const startMs = fixture.simulation.nowMs
+    expect(await write(fixture, path, chunksCount, { bytesPerS: OBJECT_BYTES_MAX / 10 })).toMatchObject({
+      code: undefined,
+    })
+    return (fixture.simulation.nowMs - startMs) / 1_000
+  }
+  expect(Math.round((await secondsFor('/a', 12)) / 10)).toBe(12)
+  expect(Math.round((await secondsFor('/b', 16)) / 10)).toBe(4)
+})
+
 test('reports ENOSPC for full stores but not for unreachable ones', async () => {
   const full = await VolumeFixture.begin()
   for (const { disk } of [...full.grid.machines.values()].slice(1)) disk.isFull = true
