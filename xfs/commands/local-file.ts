@@ -45,6 +45,8 @@ export function openStandardInput(): Readable {
 
 /** Converts a system error from writing a local path to a `RoostError`. */
 export function writeError(path: string, cause: unknown): RoostError {
+  if (cause instanceof Error && cause.name === 'AbortError')
+    return new RoostError('CANCELLED', `writing ${path} was cancelled`, { cause })
   const { code = 'DIRECTORY_UNWRITABLE', words } = diskFault(cause)
   const hint =
     code === 'DISK_FULL'
