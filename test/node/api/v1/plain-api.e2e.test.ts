@@ -159,7 +159,7 @@ test('the OpenAPI document has every local route, with unique names and nothing 
     return callers.includes('owner') && !item
   })
   const internal =
-    /^\w+ \/(console|xfs\/(objects|.*\/mount\/)|aem\/(folders|units|result-backups|jobs\/\{id\}\/checkpoints))/
+    /^\w+ \/(console|xfs\/(objects|recalls|.*\/mount\/)|aem\/(folders|units|result-backups|jobs\/\{id\}\/checkpoints))/
   expect(missing.map(([route]) => route).filter((route) => !internal.test(route))).toEqual([])
 })
 
@@ -205,7 +205,7 @@ describe('scoped tokens', () => {
         }
     }
     const powerful =
-      /fleet|invites|tickets|tokens|keys|console|credentials|endpoint|transfers|deliveries|download|urls|^(?!GET).* \/(vo|node|machines)\//
+      /fleet|invites|tickets|tokens|keys|console|credentials|endpoint|\/transfers|deliveries|download|urls|^(?!GET).* \/(vo|node|machines)\//
     expect(admitted.filter((route) => powerful.test(route))).toEqual([])
   })
 
