@@ -1,4 +1,4 @@
-import type { AttributeValue, PeerId, Plain, Runtime } from '../../overlay/index.ts'
+import type { PeerId, Plain, Runtime } from '../../overlay/index.ts'
 import { asRoostError, parseTicket, RoostError } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import { parseLabel } from '../config/index.ts'
@@ -9,6 +9,8 @@ import { createNetwork, type Admission, type Network, type NetworkOptions } from
 import { createVo, isLoginRequest, joinWithTicket, loadVo, type Vo, type VoDependencies } from '../vo/index.ts'
 import type { DaemonOptions } from './options.ts'
 import { AddressBook, RosterLink } from './membership/index.ts'
+import { mergeLabelChanges } from './self-description.ts'
+import { NodeStateStore } from './state-store.ts'
 
 /** The credentials and network of a node that is a grid member. */
 export interface JoinedGrid {
@@ -16,8 +18,6 @@ export interface JoinedGrid {
   readonly network: Network
   readonly link: RosterLink
   readonly addressBook: AddressBook
-  /** The labels of the ticket, if one has just been redeemed. */
-  readonly labels: Readonly<Record<string, AttributeValue>>
   /** Seed nodes for discovery: the inviting node, and those in the address book. */
   readonly contacts: readonly { readonly peer: PeerId; readonly addresses: readonly string[] }[]
 }
@@ -94,11 +94,8 @@ export async function enterGrid(
     if (preferred === options.port || asRoostError(error).code !== 'PORT_TAKEN') throw error
     return listenOn(0)
   })
-  const labels: Record<string, AttributeValue> = {}
   try {
-    vo ??= await redeem(dependencies, options, network, (texts) => {
-      for (const { name, value } of texts.map((text) => parseLabel(text))) labels[name] = value
-    })
+    vo ??= await redeem(dependencies, options, network, (texts) => saveLabels(new NodeStateStore(data, log), texts))
   } catch (error) {
     await network.stop()
     throw error
@@ -119,7 +116,7 @@ export async function enterGrid(
   }
   const deputies = options.ticket === undefined ? undefined : (parseTicket(options.ticket).deputies ?? [])
   addressBook.enter(vo.fingerprint, options.port === 0 ? (network.peerPort.endpoints()[0]?.port ?? 0) : 0, deputies)
-  return { vo, network, link, addressBook, labels, contacts: contactsOf(vo, addressBook) }
+  return { vo, network, link, addressBook, contacts: contactsOf(vo, addressBook) }
 }
 
 function addressesIn(ticket: string): string[] {
@@ -144,7 +141,7 @@ function redeem(
   dependencies: VoDependencies,
   options: DaemonOptions,
   network: Network,
-  onLabels: (labels: readonly string[]) => void,
+  onLabels: (labels: readonly string[]) => Promise<void>,
 ): Promise<Vo> {
   return joinWithTicket(dependencies, {
     ticket: options.ticket!,
@@ -157,6 +154,13 @@ function redeem(
       return (await network.requestJoin([...forwarded, ...addresses], request)).reply
     },
   })
+}
+
+/** Stores a ticket's labels as if they had been set at run time. */
+async function saveLabels(store: NodeStateStore, texts: readonly string[]): Promise<void> {
+  if (texts.length === 0) return
+  const set = Object.fromEntries(texts.map((text) => parseLabel(text)).map(({ name, value }) => [name, value]))
+  await store.saveLabels(mergeLabelChanges(await store.labels(), { set, removed: [] }))
 }
 
 function multiaddrOf(address: string, port: number): string {

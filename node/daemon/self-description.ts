@@ -136,7 +136,7 @@ export class SelfDescription {
 
   /** Returns the attributes that would result from `changes`, without applying them. */
   preview(changes: LabelChanges): Attributes {
-    return described(this.#withSoftware, this.#configured, merged(this.#changes, changes))
+    return described(this.#withSoftware, this.#configured, mergeLabelChanges(this.#changes, changes))
   }
 
   /** Persists and then applies label changes, one call at a time. If the write fails, nothing changes. */
@@ -145,7 +145,7 @@ export class SelfDescription {
   }
 
   async #persist(changes: LabelChanges): Promise<void> {
-    const now = merged(this.#changes, changes)
+    const now = mergeLabelChanges(this.#changes, changes)
     await this.#stateStore.saveLabels(now)
     this.#changes = now
   }
@@ -158,7 +158,7 @@ function described(measured: Attributes, configured: Attributes, { set, removed 
 }
 
 /** Combines two sets of label changes. Names are case-insensitive. */
-function merged(before: LabelChanges, change: LabelChanges): LabelChanges {
+export function mergeLabelChanges(before: LabelChanges, change: LabelChanges): LabelChanges {
   const removed = new Set([...before.removed, ...change.removed.map((name) => name.toLowerCase())])
   const set: Record<string, AttributeValue> = {}
   for (const [name, value] of Object.entries(before.set)) if (!removed.has(name.toLowerCase())) set[name] = value

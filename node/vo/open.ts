@@ -37,8 +37,8 @@ export interface JoinOptions {
   readonly ticket: string
   /** The new member's name. Default: the login name. */
   readonly userName?: string | undefined
-  /** Receives the ticket's labels, before anything is stored. */
-  readonly onLabels?: (labels: readonly string[]) => void
+  /** Saves the ticket's labels. It runs before anything else is stored, since a node that has joined cannot ask again. */
+  readonly onLabels?: (labels: readonly string[]) => Promise<void>
   /**
    * Sends one `JOIN_PROTOCOL` request to the node at these multiaddrs, authenticating both sides by their node keys.
    */
@@ -154,7 +154,7 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
   const member = reply.isMember === false ? undefined : user
   if (!roster.view.founding && (!reply.node || (member && !reply.member)))
     throw new RoostError('CREDENTIAL_INVALID', 'the reply has neither certificates nor a roster')
-  options.onLabels?.(reply.labels ?? [])
+  await options.onLabels?.(reply.labels ?? [])
   if (login) await login.complete(memberInReply(answer), wallMs)
   if (member) await removeEndedLogin(member, roster.view, { fingerprint, wallMs })
   if (member)

@@ -21,7 +21,7 @@ export interface Described extends Connected {
 
 /** Loads what the node has stored about itself and the grid, and measures the machine. */
 export async function describeNode(earlier: Connected, cleanups: AsyncDisposableStack): Promise<Described> {
-  const { options, dependencies, log, data, runtime, vo, network, labels } = earlier
+  const { options, dependencies, log, data, runtime, vo, network } = earlier
   const stateStore = new NodeStateStore(data, log)
   const policy = new GridPolicy(
     { vo, network, keep: (signedPolicy) => stateStore.savePolicy(signedPolicy), log },
@@ -50,7 +50,6 @@ export async function describeNode(earlier: Connected, cleanups: AsyncDisposable
   })
   cleanups.defer(() => self.stop())
   await self.load()
-  if (Object.keys(labels).length > 0) await self.change({ set: labels, removed: [] })
   return { ...earlier, stateStore, policy, maintenance, lending, availability, remembered, self }
 }
 

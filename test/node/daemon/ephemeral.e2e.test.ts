@@ -24,7 +24,7 @@ async function startServer(aem = '') {
 }
 
 async function invite(server: Machine): Promise<string> {
-  return (await server.json('invite', '--role', 'node', '--uses', '2')).ticket
+  return (await server.json('invite', '--role', 'node', '--uses', '2', '--label', 'NetworkBoot=true')).ticket
 }
 
 /** Returns a machine that has nothing but its key and its configuration. */
@@ -103,7 +103,7 @@ test('it holds no replica, file, backup or ticket, so the grid works on after it
 test('it is the same node at every boot, applies its profile again, and leaves a sound audit log', async () => {
   const { server, ticket } = await startServer()
   mkdirSync(join(server.home, 'profiles'))
-  writeFileSync(join(server.home, 'profiles/all.yaml'), 'labels: { Room: b12 }\n')
+  writeFileSync(join(server.home, 'profiles/all.yaml'), 'where: NetworkBoot\nlabels: { Room: b12 }\n')
   await server.json('fleet', 'enroll', '--yes')
   await server.json('fleet', 'apply', 'profiles')
   await server.json('fleet', 'rollout', '--allow-outage')

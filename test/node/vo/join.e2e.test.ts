@@ -56,6 +56,16 @@ describe('the first machine', () => {
 })
 
 describe('a machine with a ticket', () => {
+  test('has not joined until its labels are saved', async () => {
+    const { clock, vo, ticket } = await grid()
+    const at = await machine(clock)
+    const options = { ticket: await ticket(), request: requestTo(vo, at) }
+    const onLabels = () => Promise.reject(new Error('power cut'))
+    await expect(joinWithTicket(at, { ...options, onLabels })).rejects.toThrow('power cut')
+    expect(await loadVo(at)).toBeUndefined()
+    expect(await joinWithTicket(at, options)).toMatchObject({ fingerprint: vo.fingerprint })
+  })
+
   test('joins, and is mutually admitted with the other nodes', async () => {
     const { first, vo, joined } = await grid()
     const bea = await joined('Bea')
