@@ -43,16 +43,26 @@ export function signalGroup(mark: ProcessMark, signal: NodeJS.Signals): boolean 
   }
 }
 
+/** How long a process may take to get through execve(2) before it counts as stuck there. */
+const EXEC_WAIT_MS = 20
+
 /**
- * Checks whether a process is inside execve(2) and waits for a FUSE mount to save a file that closes on exec. It may then
- * hold a lock that most of its files in /proc need, so reading one would block the daemon that the mount is calling.
- * These two need no lock, and the size of the program's text is 0 until it has been loaded.
+ * Checks whether a process is stuck inside execve(2), as when it waits for a FUSE mount to save a file that closes on
+ * exec. It may then hold a lock that most of its files in /proc need, so reading one would block the daemon that the
+ * mount is calling. One that is still on its way to the mount holds the lock too, so this waits briefly for the outcome.
  */
 export function isFlushingInExec(pid: number | string): boolean {
-  return (
-    /request_wait_answer|fuse/.test(readText(`/proc/${pid}/wchan`) ?? '') &&
-    /^[1-9]\d* \d+ \d+ 0 /.test(readText(`/proc/${pid}/statm`) ?? '')
-  )
+  // Some sandboxes' kernels report no text size at all.
+  for (let waitedMs = 0; hasNoText(pid) && !hasNoText('self'); waitedMs++) {
+    if (waitedMs === EXEC_WAIT_MS || /request_wait_answer|fuse/.test(readText(`/proc/${pid}/wchan`) ?? '')) return true
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
+  }
+  return false
+}
+
+/** The size of a program's text is 0 until it has been loaded. Like `wchan`, this file needs no lock. */
+function hasNoText(pid: number | string): boolean {
+  return /^[1-9]\d* \d+ \d+ 0 /.test(readText(`/proc/${pid}/statm`) ?? '')
 }
 
 function inspectMarked({ pid, begun }: ProcessMark): ReturnType<typeof inspectProcess> {
