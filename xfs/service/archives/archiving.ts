@@ -116,7 +116,7 @@ export class Archiving {
   }
 
   /**
-   * Reads back the copies of earlier runs, and copies anew the files for which that fails. This also lets another machine
+   * Reads back the copies of earlier runs, and copies a file again if that fails. This also lets another machine
    * take over an archive.
    */
   async #checkEarlierCopies(): Promise<void> {

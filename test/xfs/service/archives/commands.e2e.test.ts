@@ -58,7 +58,7 @@ test('keeps a file that changes while it is copied', async () => {
   expect((await nas.run('fs', 'cat', 'lab:/a')).stdout).toBe('precious and new')
 })
 
-test('copies a file anew before freeing it if its earlier copy is gone', async () => {
+test('copies a file again before freeing it if its earlier copy is gone', async () => {
   await nas.json('fs', 'archive', '--to', 'tape', 'lab:/a')
   for (const bundle of tape.bundles) rmSync(join(tape.shelf, bundle))
   expect(await archive('/a')).toMatchObject({ status: 0, stdout: 'archived 1 file (16 B), and freed 1 file\n' })
