@@ -1,4 +1,15 @@
-import { closeSync, fsync, mkdirSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  closeSync,
+  constants,
+  copyFileSync,
+  fsync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
@@ -7,7 +18,8 @@ import { countBufferGarbage, runProgram } from '../../../lib/common/index.ts'
 import { mapDiskError, writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
 import { BoundedMap, Mutex } from '../../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
-import { sha256Of, TimeSlice } from '../folders/index.ts'
+import { sha256Of, TimeSlice, type Chunk } from '../folders/index.ts'
+import { ChunkPacks, unlessMissing, type NamedChunk } from './chunk-packs.ts'
 
 /** Above this many new files, flushing the whole file system is faster than flushing each. */
 const SINGLE_SYNCS_COUNT_MAX = 200
@@ -17,10 +29,14 @@ const PARALLEL_SYNCS_COUNT = 3
 const UNSYNCED_BYTES_MAX = 8 * 1024 ** 2
 /** How many of the latest large chunks have a CRC-32 in memory. It finds damage in an eighth of the time of SHA-256. */
 const CHECKSUMS_COUNT_MAX = 16_384
-const CHECKSUM_BYTES_MIN = 64 * 1024
+const LARGE_BYTES_MIN = 64 * 1024
+/** Fewer small chunks than this get a file each, so that edits do not add many tiny packs to the index. */
+const PACKED_COUNT_MIN = 8
+const PACKS = 'packs'
 
-/** A directory of files that are named by their SHA-256, in 16 subdirectories. */
+/** A directory of files that are named by their SHA-256, in 16 subdirectories, and of packs of small chunks. */
 export class ChunkFiles {
+  readonly packs: ChunkPacks
   readonly #root: string
   readonly #onLoss: () => void
   readonly #unsynced = new Set<string>()
@@ -29,39 +45,68 @@ export class ChunkFiles {
   readonly #checksums = new BoundedMap<string, number>(CHECKSUMS_COUNT_MAX)
   #unsyncedBytes = 0
   #failure: Error | undefined
+  #mayClone = process.platform === 'linux'
 
   /** `onLoss` is called when chunks are removed because they are damaged or could not be flushed. */
   constructor(root: string, onLoss: () => void) {
     this.#root = root
     this.#onLoss = onLoss
+    this.packs = new ChunkPacks(`${root}/${PACKS}`, (path, data) => this.#writeFile(path, data))
   }
 
   /** Returns a chunk's size, or undefined if it is not stored. */
   sizeOf(sha256: string): number | undefined {
-    return statSync(this.#pathOf(sha256), { throwIfNoEntry: false })?.size
+    return this.packs.sizeOf(sha256) ?? statSync(this.#pathOf(sha256), { throwIfNoEntry: false })?.size
   }
 
   /** Reads and verifies a chunk. Returns undefined if it is missing or damaged, and removes a damaged one. */
   read(sha256: string): Uint8Array | undefined {
-    const data = readIfPresent(this.#pathOf(sha256))
+    const packed = this.packs.read(sha256)
+    const data = packed ?? readIfPresent(this.#pathOf(sha256))
     if (data === undefined) return undefined
     countBufferGarbage(data.length)
     const checksum = this.#checksums.get(sha256)
     if (checksum === undefined ? sha256Of(data) === sha256 : crc32(data) === checksum) return data
-    rmSync(this.#pathOf(sha256))
+    if (packed) this.packs.erase(sha256)
+    else rmSync(this.#pathOf(sha256))
     this.#onLoss()
     return undefined
   }
 
-  /** Stores a chunk. It survives a power failure only after `sync`. */
-  write(data: Uint8Array, sha256: string = sha256Of(data)): void {
-    const path = this.#pathOf(sha256)
+  /** Makes an open, empty file a reflink of a large chunk, without verifying it. Returns whether it could. */
+  clone({ sha256, bytes }: Chunk, fd: number): boolean {
+    if (!this.#mayClone || bytes < LARGE_BYTES_MIN) return false
+    try {
+      copyFileSync(this.#pathOf(sha256), `/proc/self/fd/${fd}`, constants.COPYFILE_FICLONE_FORCE)
+      return true
+    } catch {
+      // Most file systems have no reflinks. Any other failure recurs when the caller writes the file.
+      this.#mayClone = false
+      return false
+    }
+  }
+
+  /** Stores chunks, and yields after each file. They survive a power failure only after `sync`. */
+  *write(chunks: readonly NamedChunk[]): Generator<void, void, void> {
+    const unpacked = chunks.filter(({ sha256 }) => this.packs.sizeOf(sha256) === undefined)
+    const small = unpacked.filter(({ data }) => data.length < LARGE_BYTES_MIN)
+    const isPacked = small.length >= PACKED_COUNT_MIN
+    if (isPacked) yield this.packs.write(small)
+    for (const { sha256, data } of unpacked) {
+      const isLarge = data.length >= LARGE_BYTES_MIN
+      if (isPacked && !isLarge) continue
+      this.#writeFile(this.#pathOf(sha256), data)
+      if (isLarge) this.#checksums.set(sha256, crc32(data))
+      yield
+    }
+  }
+
+  #writeFile(path: string, data: Uint8Array): void {
     try {
       writeChunk(path, data)
     } catch (thrown) {
       throw diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
     }
-    if (data.length >= CHECKSUM_BYTES_MIN) this.#checksums.set(sha256, crc32(data))
     countBufferGarbage(data.length)
     this.#unsynced.add(path)
     this.#unsyncedDirectories.add(dirname(path)).add(this.#root)
@@ -96,18 +141,20 @@ export class ChunkFiles {
       for (const directory of directories) this.#unsyncedDirectories.add(directory)
       // Another flush could succeed without writing anything, so the chunks must be sent again.
       for (const path of paths) await rm(path, { force: true }).catch(() => this.#unsynced.add(path))
+      this.packs.release()
       this.#onLoss()
     }
   }
 
-  /** Removes every file that is not one of these chunks. */
+  /** Removes all other chunks, except from packs that consist mostly of these. */
   async retain(wanted: ReadonlySet<string>): Promise<void> {
     const slice = new TimeSlice()
     for (const digit of (await readdir(this.#root).catch(unlessMissing)) ?? [])
-      for (const name of await readdir(`${this.#root}/${digit}`)) {
+      for (const name of digit === PACKS ? [] : await readdir(`${this.#root}/${digit}`)) {
         if (slice.isOver) await slice.next()
         if (!wanted.has(name)) rmSync(`${this.#root}/${digit}/${name}`, { force: true })
       }
+    await this.packs.retain(wanted, () => this.sync())
   }
 
   #pathOf(sha256: string): string {
@@ -156,9 +203,4 @@ async function syncFiles(paths: Iterable<string>): Promise<void> {
 /** Calls syncfs(2) through sync(1). Returns false if the system has neither. */
 async function syncFileSystem(path: string): Promise<boolean> {
   return process.platform === 'linux' && (await runProgram('sync', ['-f', path], { timeoutMs: Infinity })).status === 0
-}
-
-export function unlessMissing(thrown: NodeJS.ErrnoException): undefined {
-  if (thrown.code === 'ENOENT') return undefined
-  throw thrown
 }

@@ -11,6 +11,7 @@ import {
   decodeManifest,
   decodeRoot,
   MISSING_COUNT_MAX,
+  sha256Of,
   sizeOfChunks,
   TimeSlice,
   UNASKED_CHUNKS_BYTES_MAX,
@@ -22,7 +23,8 @@ import {
   type SnapshotPart,
 } from '../folders/index.ts'
 import { bytesText, type JobId } from '../../protocol/index.ts'
-import { ChunkFiles, unlessMissing } from './chunk-files.ts'
+import { ChunkFiles } from './chunk-files.ts'
+import { unlessMissing } from './chunk-packs.ts'
 
 /** Identifies a stored snapshot. Users share no content, so none can learn what another has stored. */
 export interface SnapshotName {
@@ -146,9 +148,9 @@ export class FolderStore {
     this.keepInUse(name)
     await this.#requireSpace(chunks.reduce((sum, { length }) => sum + length, 0))
     await this.#mutex.run(async () => {
-      const slice = new TimeSlice()
-      for (const [at, data] of chunks.entries()) {
-        this.#chunksOf(name.owner).write(data, hashes[at])
+      const [files, slice] = [this.#chunksOf(name.owner), new TimeSlice()]
+      await files.packs.load()
+      for (const _ of files.write(chunks.map((data, at) => ({ data, sha256: hashes[at] ?? sha256Of(data) })))) {
         for (const listener of this.#writeListeners) listener()
         if (slice.isOver) await slice.next()
       }
@@ -218,6 +220,11 @@ export class FolderStore {
     })
   }
 
+  /** Makes an open, empty file a reflink of a chunk that has just been read. Returns whether it could. */
+  clone({ owner }: SnapshotName, chunk: Chunk, fd: number): boolean {
+    return this.#chunksOf(owner).clone(chunk, fd)
+  }
+
   async manifest(name: SnapshotName): Promise<Manifest> {
     return (await this.#require(name)).manifest
   }
@@ -265,7 +272,11 @@ export class FolderStore {
           rmSync(marker, { force: true })
         }
       }
-      for (const [owner, kept] of wanted) await this.#chunksOf(owner).retain(kept)
+      const active = new Set(uses.filter(({ idleMs }) => idleMs < this.#graceMs).map(({ name }) => name.owner))
+      for (const [owner, kept] of wanted) {
+        await this.#chunksOf(owner).retain(kept)
+        if (!active.has(owner)) this.#chunksOf(owner).packs.release()
+      }
       return bytes
     })
   }
@@ -313,6 +324,7 @@ export class FolderStore {
 
   async #findMissing(name: SnapshotName): Promise<Missing> {
     const files = this.#chunksOf(name.owner)
+    await files.packs.refresh()
     const found = await this.#load(name)
     if (Array.isArray(found)) return { chunks: found.filter(({ sha256 }) => !files.sizeOf(sha256)), bytes: 0 }
     this.#remember(name, found)
@@ -369,10 +381,10 @@ export class FolderStore {
 
   /** Reads a snapshot's manifest. If part of it is missing, returns the chunks that it is known to consist of. */
   async #load(name: SnapshotName): Promise<Loaded | Chunk[]> {
-    const key = snapshotKey(name)
+    const [key, files] = [snapshotKey(name), this.#chunksOf(name.owner)]
+    await files.packs.load()
     const known = this.#loaded.get(key) ?? this.#decoding.get(key)
     if (known) return known
-    const files = this.#chunksOf(name.owner)
     const root = files.read(name.sha256)
     const { version, pages } = root ? decodeRoot(root) : { version: undefined, pages: [] }
     const own = [{ sha256: name.sha256, bytes: root?.length ?? CHUNK_BYTES }, ...pages]

@@ -20,7 +20,7 @@ import { requireNotCancelled, type Unit } from '../unit.ts'
 import { OwnInputs } from './own-inputs.ts'
 import type { SharedFileSystems } from './shared-file-systems.ts'
 import { SpareCopies } from './spare-copies.ts'
-import { WorkingCopy } from './working-copy.ts'
+import { WorkingCopy, type CheckoutOptions } from './working-copy.ts'
 
 /** What a back end needs to give units their folders. */
 export interface FolderAccess {
@@ -42,9 +42,8 @@ interface OpenOptions {
   readonly onProgress: (progress: TransferProgress) => void
 }
 
-interface OpenFolder extends Disposable {
+interface OpenFolder extends Disposable, Pick<CheckoutOptions, 'read' | 'clone'> {
   readonly manifest: Manifest
-  readonly read: (sha256: string) => Uint8Array
 }
 
 /** A sandbox that array elements use in turn. */
@@ -191,7 +190,7 @@ export class UnitFolders {
     const onProgress = ({ sentBytes }: TransferProgress): void => staging?.reportFolder(sentBytes)
     using stored = await this.#open(order, snapshot, { signal, onProgress })
     const previous = reuses ? this.#spares.take(reuseKey(unit), directory!.work) : undefined
-    const options = { read: stored.read, user: confinement?.user, signal, previous }
+    const options = { read: stored.read, clone: stored.clone, user: confinement?.user, signal, previous }
     this.#copies.set(unit, await WorkingCopy.checkOut(directory!.work, stored.manifest, options))
   }
 

@@ -27,6 +27,7 @@ import {
   parentOf,
   readTarget,
   TimeSlice,
+  type Chunk,
   type Entry,
   type FileEntry,
   type Manifest,
@@ -35,6 +36,8 @@ import type { UnitUser } from '../isolation/index.ts'
 
 export interface CheckoutOptions {
   readonly read: (sha256: string) => Uint8Array
+  /** Makes an open, empty file a reflink of a chunk. Returns whether it could. */
+  readonly clone?: ((chunk: Chunk, fd: number) => boolean) | undefined
   /** The owner of the files. Default: the daemon's user. */
   readonly user?: UnitUser | undefined
   readonly signal?: AbortSignal
@@ -231,7 +234,7 @@ const ZERO_CHUNKS = new Set([
 async function writeFile(
   path: string | Buffer,
   entry: FileEntry,
-  { read, user }: CheckoutOptions,
+  { read, clone, user }: CheckoutOptions,
   slice: TimeSlice,
 ): Promise<Stats> {
   const fd = openSync(path, 'wx', 0o600)
@@ -240,6 +243,7 @@ async function writeFile(
       if (ZERO_CHUNKS.has(sha256)) continue
       const data = read(sha256)
       if (data.length !== bytes) throw new RoostError('MESSAGE_MALFORMED', 'a file has the wrong size in the manifest')
+      if (bytes === entry.size && clone?.({ sha256, bytes }, fd)) break
       for (let done = 0; done < bytes;) done += writeSync(fd, data, done, bytes - done, offset + done)
       if (slice.isOver) await slice.next()
     }

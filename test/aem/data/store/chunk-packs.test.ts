@@ -1,0 +1,69 @@
+import { globSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { sha256Of } from '../../../../aem/data/folders/index.ts'
+import type { FolderStore, SnapshotName } from '../../../../aem/data/store/index.ts'
+import { folderWith, openStore, upload } from '../folders/fixture.ts'
+
+const textOf = (at: number): string => `<${at}>`.padEnd(100, '.')
+const range = (length: number): number[] => Array.from({ length }, (_, at) => at)
+const folderOf = (count: number): string => folderWith(Object.fromEntries(range(count).map((at) => [at, textOf(at)])))
+const packsOf = ({ root }: FolderStore): string[] => globSync(`${root}/*/chunks/packs/*`)
+const read = (store: FolderStore, name: SnapshotName, at: number): string =>
+  Buffer.from(store.read(name, sha256Of(textOf(at)))).toString()
+
+test('stores a batch of small files in one file, and finds them after a restart', async () => {
+  const [store, folder] = [openStore(), folderOf(600)]
+  const name = await upload(store, folder)
+  expect(packsOf(store)).toHaveLength(2)
+  expect(globSync(`${store.root}/*/chunks/?/*`)).toHaveLength(2)
+  const restarted = openStore({}, store.root)
+  expect(range(600).map((at) => read(restarted, name, at))).toEqual(range(600).map(textOf))
+  expect((await upload(restarted, folder)).sentBytes).toBe(0)
+})
+
+test('a damaged chunk costs only itself, also after a restart', async () => {
+  const [store, folder] = [openStore(), folderOf(20)]
+  const name = await upload(store, folder)
+  const [pack] = packsOf(store)
+  writeFileSync(pack!, readFileSync(pack!, 'latin1').replace('<7>', '<x>'), 'latin1')
+  expect(() => read(store, name, 7)).toThrow('damaged')
+  expect(read(store, name, 8)).toBe(textOf(8))
+  const restarted = openStore({}, store.root)
+  expect((await upload(restarted, folder)).sentBytes).toBe(100)
+  expect(read(restarted, name, 7)).toBe(textOf(7))
+})
+
+test.for([0, 5, 30, 2_000])('asks again for a pack that a crash cut to %i bytes', async (bytes) => {
+  const [store, folder] = [openStore(), folderOf(20)]
+  await upload(store, folder)
+  truncateSync(packsOf(store)[0]!, bytes)
+  expect((await upload(openStore({}, store.root), folder)).sentBytes).toBe(2_000)
+  expect(packsOf(store)).toHaveLength(1)
+})
+
+test('does not acknowledge chunks whose pack was deleted behind its back', async () => {
+  const store = openStore()
+  await upload(store, folderOf(20))
+  rmSync(packsOf(store)[0]!)
+  expect((await upload(store, folderOf(21))).sentBytes).toBe(2_100)
+})
+
+test.for([
+  [3, 8 + 3 * 136],
+  [15, 8 + 20 * 136],
+] as const)('collection keeps the %i chunks of 20 that a job needs, in %i bytes', async ([count, bytes]) => {
+  let [nowMs, isRunning] = [Date.now(), true]
+  const store = openStore({ bytesMax: 0, wallMs: () => nowMs, isUnfinished: () => isRunning })
+  await upload(store, folderOf(20))
+  const name = await upload(store, folderOf(count))
+  store.touch(name, 'job')
+  nowMs += 3_600_000
+  await store.collectGarbage()
+  expect(packsOf(store).map((pack) => statSync(pack).size)).toEqual([bytes])
+  for (const reader of [store, openStore({}, store.root)])
+    expect(range(count).map((at) => read(reader, name, at))).toEqual(range(count).map(textOf))
+  isRunning = false
+  nowMs += 3_600_000
+  await store.collectGarbage()
+  expect(packsOf(store)).toEqual([])
+})
