@@ -172,6 +172,7 @@ export {
   attributeWarnings,
   firstSearchOf,
   hasLargeFolder,
+  isLargeFolder,
   whereOf,
 } from './placement/index.ts'
 export type {

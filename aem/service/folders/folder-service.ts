@@ -26,6 +26,7 @@ import { plannedJobOf, verifyPermit, type Permit } from './permit.ts'
 import { openInputChunks, type InputChunks } from './input-chunks.ts'
 import { FolderPrefetch, type PrefetchDependencies } from './prefetch.ts'
 import { CHAIN_FORMAT, SnapshotRelay, type WantedChunks } from './relay.ts'
+import { ReplicaChoice } from './replica-choice.ts'
 import { FolderReplication } from './replication.ts'
 import { ResultChunks } from './result-chunks.ts'
 
@@ -69,6 +70,7 @@ export class FolderService implements FolderAccess {
   readonly #results: ResultChunks
   readonly #fetcher: FolderFetcher
   readonly #replication: FolderReplication
+  readonly #choice: ReplicaChoice
   /** The replications that clients are polling. */
   readonly #polled = new Map<string, Promise<void>>()
   /** The large uploads whose chain starts with their first content, by which time the user has accepted their size. */
@@ -89,6 +91,7 @@ export class FolderService implements FolderAccess {
     })
     const relay = (this.relay = new SnapshotRelay(host))
     this.prefetch = new FolderPrefetch(dependencies)
+    this.#choice = new ReplicaChoice(host)
     this.#results = new ResultChunks(this.#store, host.log)
     this.#fetcher = new FolderFetcher(this.#store, controllers, relay, this.#results)
     this.#replication = new FolderReplication({
@@ -147,8 +150,18 @@ export class FolderService implements FolderAccess {
         if (node !== host.self && host.nodes.get(node)?.state === 'alive') void this.#replication.offer(permit, node)
     }
     const replicas = logGroups().replicasOf(host.self)
-    offer(replicas)
-    if (permit.job !== undefined) offer(await this.prefetch.chooseWorkers(plannedJobOf(permit), replicas))
+    const workers = permit.job === undefined ? [] : await this.prefetch.chooseWorkers(plannedJobOf(permit), replicas)
+    const others = replicas.filter((node) => node !== host.self)
+    offer(this.#choice.choose(permit, await this.#store.manifest(permit), others, workers))
+    offer(workers)
+  }
+
+  /** Copies a stored snapshot to a majority of this node and `replicas`. */
+  async #copy(permit: Permit, replicas: readonly PeerId[]): Promise<void> {
+    const others = replicas.filter((node) => node !== this.#dependencies.host.self)
+    const workers = permit.job === undefined ? [] : this.prefetch.workersOf(plannedJobOf(permit))
+    const chosen = this.#choice.choose(permit, await this.#store.manifest(permit), others, workers)
+    await this.#replication.copy(permit, others, chosen)
   }
 
   /**
@@ -195,14 +208,13 @@ export class FolderService implements FolderAccess {
 
   /** Makes sure that a majority of this node and `replicas` keeps a job's snapshot until the job ends. */
   async keep(statement: NonNullable<Plain>, replicas: readonly PeerId[]): Promise<void> {
-    const others = replicas.filter((node) => node !== this.#dependencies.host.self)
     const permit = verifyPermit(statement, this.#dependencies)
     this.#store.touch(permit, permit.jobId)
     await this.#requireStored(permit)
     const { version } = await this.#store.manifest(permit)
     if (version > (permit.version ?? 1))
       throw malformedJob(['stage', 'snapshot'], `add \`version: ${version}\`, which is the version of its manifest`)
-    await this.#replication.copy(permit, others)
+    await this.#copy(permit, replicas)
   }
 
   /** Keeps the snapshot of an accepted job like `keep`. What this node lacks comes from the log's other replicas. */
@@ -273,7 +285,12 @@ export class FolderService implements FolderAccess {
     await this.#fetcher.fetch(name, { jobId, sources, ...options })
     const manifest = await this.#store.manifest(name)
     const timer = setInterval(() => void this.#store.manifest(name).catch(() => {}), TOUCH_MS).unref()
-    return { manifest, read: (chunk) => this.#store.read(name, chunk), [Symbol.dispose]: () => clearInterval(timer) }
+    return {
+      manifest,
+      read: (chunk) => this.#store.read(name, chunk),
+      clone: (chunk, fd) => this.#store.clone(name, chunk, fd),
+      [Symbol.dispose]: () => clearInterval(timer),
+    }
   }
 
   async #replicateOwn(permit: Permit): Promise<void> {
@@ -283,12 +300,7 @@ export class FolderService implements FolderAccess {
     logGroups().admit(readDescription({ run: 'true', stage: { here: true } }))
     const { leader, isInterim } = await logGroups().routeSubmission({ mayBeInterim: true })
     if (isInterim) return
-    await logGroups().copyToReplicas(host.self, (replicas) =>
-      this.#replication.copy(
-        permit,
-        replicas.filter((node) => node !== host.self),
-      ),
-    )
+    await logGroups().copyToReplicas(host.self, (replicas) => this.#copy(permit, replicas))
     if (leader !== host.self) await this.#replication.push(permit, leader)
   }
 

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import { encode } from 'cborg'
 import { asRoostError, RoostError, shape, type PeerId } from '../../../overlay/index.ts'
 import { NO_PROGRESS, remoteSink, transfer, type TransferProgress } from '../../data/folders/index.ts'
@@ -12,6 +13,8 @@ import type { SharedSnapshot, SnapshotRelay } from './relay.ts'
 export const BATCH_MS_MAX = 300_000
 /** Fits the longest list of missing chunks. */
 const REPLY_BYTES_MAX = 8 * 1024 ** 2
+/** How long the chosen replicas may make no progress before the others get a copy too. */
+const STALLED_MS = 5_000
 
 /** A snapshot with an encoded request from its owner that allows storing it. */
 export interface SignedSnapshot extends SnapshotName {
@@ -47,12 +50,29 @@ export class FolderReplication {
   }
 
   /**
-   * Resolves once a majority of this node and `others` has the snapshot. The remaining copies continue in the
-   * background. Throws `GROUP_UNREACHABLE` if too many fail.
+   * Resolves once a majority of this node and `others` has the snapshot. `chosen`, which must complete a majority, are
+   * tried first. Otherwise, all get a copy, and the last ones continue in the background. Throws `GROUP_UNREACHABLE` if
+   * too many fail.
    */
-  copy(snapshot: SignedSnapshot, others: readonly PeerId[]): Promise<void> {
+  async copy(snapshot: SignedSnapshot, others: readonly PeerId[], chosen: readonly PeerId[]): Promise<void> {
+    if (chosen.length < others.length && (await this.#pushUnlessStalled(snapshot, chosen))) return
     const copies = others.map((node) => this.push(snapshot, node))
     return toMajority([LOCAL_COPY, ...copies]).catch((cause: unknown) => Promise.reject(noMajority(cause)))
+  }
+
+  /** Returns whether all nodes have the snapshot. After a failure or a stall, their other copies continue. */
+  async #pushUnlessStalled(snapshot: SignedSnapshot, nodes: readonly PeerId[]): Promise<boolean> {
+    const isCopied = Promise.all(nodes.map((node) => this.push(snapshot, node))).then(
+      () => true,
+      () => false,
+    )
+    const progress = (): string =>
+      nodes.map((node) => this.#copies.get(copyKey(snapshot, node))?.progress.sentBytes ?? 0).join()
+    for (;;) {
+      const before = progress()
+      const outcome = await Promise.race([isCopied, pause(STALLED_MS, undefined, { ref: false })])
+      if (outcome !== undefined || progress() === before) return outcome ?? false
+    }
   }
 
   /** Copies a stored snapshot to a node: through the chain if that works, and otherwise by sending what is missing. */
@@ -81,7 +101,7 @@ export class FolderReplication {
     send: (onProgress: OnProgress) => Promise<void>,
   ): Promise<void> {
     const { statement } = snapshot
-    const key = `${snapshotKey(snapshot)} ${node}`
+    const key = copyKey(snapshot, node)
     for (let other; (other = this.#copies.get(key));) {
       await other.done
       if (Buffer.compare(other.statement, statement) === 0) return
@@ -138,6 +158,10 @@ export class FolderReplication {
       if (key.startsWith(snapshotKey(name)) && progress.sentBytes >= best.sentBytes) best = progress
     return best
   }
+}
+
+function copyKey(snapshot: SnapshotName, node: PeerId): string {
+  return `${snapshotKey(snapshot)} ${node}`
 }
 
 function noMajority(cause: unknown): RoostError {

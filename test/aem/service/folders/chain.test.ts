@@ -32,6 +32,10 @@ interface Trait {
   readonly lending?: object
   /** Whether no node runs the job. */
   readonly isQueued?: boolean
+  /** Its availability. If this is set, the other nodes are always up. */
+  readonly kind?: 'always' | 'sometimes'
+  /** The only node that can run the job. */
+  readonly worker?: number
 }
 
 /** Connects five folder services. Node 0 is the submit node, and the first `replicasCount` replicate its log. */
@@ -80,9 +84,13 @@ async function start(
     id,
     rank: 0,
     state: 'alive',
-    attributes: { JobFormat: faultAt(at) === 'is a release' ? 3 : 5 },
+    attributes: {
+      JobFormat: faultAt(at) === 'is a release' ? 3 : 5,
+      ...(trait.kind && { RoostAvailability: `${at === 1 ? trait.kind : 'always'} 99% stated` }),
+    },
   }))
-  const nodes = { get: (id: string) => infos[IDS.indexOf(id)], find: async () => ({ candidates: infos.slice(1) }) }
+  const candidates = trait.worker ? [infos[trait.worker]] : infos.slice(1)
+  const nodes = { get: (id: string) => infos[IDS.indexOf(id)], find: async () => ({ candidates }) }
   const services = IDS.map((self, at) => {
     const { sandboxBytesMax, lending } = at === 1 ? trait : {}
     const denialOn = (_: unknown, { id }: { id: string }) =>
@@ -207,6 +215,20 @@ test.each(['dies', 'lies', 'sleeps', 'is a release'] as const)(
     expect(grid.requests.includes('1/folders/offer')).toBe(fault !== 'is a release')
   },
 )
+
+test.each<[string, Trait, number[]]>([
+  ['a majority of servers', { kind: 'always', worker: 1 }, [0, 1]],
+  ['the majority that includes its worker', { kind: 'always', worker: 2 }, [0, 2]],
+  ['a majority and its worker', { kind: 'always', worker: 4 }, [0, 1, 4]],
+  ['all replicas if one may sleep', { kind: 'sometimes', worker: 2 }, [0, 1, 2]],
+  ['another server if the chosen one stalls', { kind: 'always', worker: 1, fault: 'sleeps' }, [0, 2]],
+])('a large folder is stored on %s', { timeout: 30_000 }, async (_, trait, holders) => {
+  const grid = await start(3, trait, { a: noise(MIB).toString('hex').repeat(8) })
+  await grid.send({})
+  await grid.send()
+  await expect.poll(grid.holders, SOON).toEqual(holders)
+  expect(grid.requests.includes('2/folders/offer')).toBe(holders.includes(2))
+})
 
 test('workers fetch from each other', async () => {
   const grid = await start(1)
