@@ -20,6 +20,18 @@ const SCHEDULE: BenchmarkTable['lines'] = [
 
 const GRID_SIZES = [10, 30, 50]
 
+function sizeLines(dataSet: string, label: string): BenchmarkTable['lines'] {
+  const result = (rest: string): RegExp => new RegExp(`^${dataSet}, ${rest}`)
+  return [
+    [`${label} to a volume`, result('to a volume: time')],
+    ['CPU time of the sending daemon', result('to a volume: CPU of daemon 1')],
+    ['CPU time of another store', result('to a volume: CPU of daemon 2')],
+    [`${label} from a volume`, result('from a volume: time')],
+    [`${label} as results`, result('results: time')],
+    [`${label} as a folder, first run`, result('folder, first run: time')],
+  ]
+}
+
 /** The benchmarks that docs/benchmarks.md shows. */
 export const BENCHMARKS: readonly BenchmarkTable[] = [
   {
@@ -68,6 +80,17 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
     ],
   },
   {
+    name: 'queue',
+    command: 'queue.ts',
+    peer: 'Baseline',
+    lines: [
+      ['CPU just after submission', /^just after/, 'idle grid'],
+      ['CPU while they wait', /^waiting/, 'idle grid'],
+      ['Cancelling them by id', /^cancel ID.*time/, 'submitting'],
+      ['`roost cancel --all`', /^cancel --all.*time/, 'submitting'],
+    ],
+  },
+  {
     name: 'arrays',
     command: 'arrays.ts --only rate,guest,each --dask bench/peers/dask_bench.sh',
     peer: 'Peer',
@@ -112,6 +135,18 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
     lines: [
       ['To a volume', /^sync to/],
       ['From a volume', /^sync from/],
+    ],
+  },
+  {
+    name: 'size',
+    command: 'size.ts --rounds 1',
+    peer: 'rsync over ssh',
+    lines: [
+      ...sizeLines('small files', '100,000 files'),
+      ['The same, after an edit', /^small files, folder, after an edit: time/],
+      ...sizeLines('large file', '1 GiB'),
+      ['Slowest `ps` during its upload', /^slowest `ps/, 'idle roost'],
+      ['Slowest `find` during its upload', /^slowest `find/, 'idle roost'],
     ],
   },
   {

@@ -1,4 +1,4 @@
-import { asRoostError, zoneOf, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, BoundedMap, zoneOf, type PeerId } from '../../../overlay/index.ts'
 import { COPIES_COUNT_MAX, REPLACED_COUNT_MAX, type Catalog, type Health, type IsCopyLost } from '../catalog/index.ts'
 import type { VolumeId } from '../objects.ts'
 import { rankStores, type StoreOffer } from '../placement.ts'
@@ -6,6 +6,7 @@ import type { DataHost } from './data-host.ts'
 import { findDrainingStores } from './draining.ts'
 import { LossReports } from './losses.ts'
 import { fetchFromAny, type Objects } from './objects.ts'
+import { isFullError, putWhenFreed } from './reclaimer.ts'
 import { RepairRates } from './repair-rates.ts'
 import type { Stores } from './stores.ts'
 import { Survey, type ObjectStatus } from './survey.ts'
@@ -20,6 +21,8 @@ const BYTES_PER_MS_MAX = 62_500
 const COPY_MS = 30_000
 /** The fixed cost of copying an object, expressed as the bytes that could be sent in the same time. */
 const COPY_EFFORT_BYTES = 262_144
+/** How long a store that could free nothing is not asked again, and how many such stores are remembered. */
+const EXHAUSTED = { restMs: 10 * 60_000, countMax: 1_024 } as const
 
 export interface RepairDependencies {
   readonly host: Pick<DataHost, 'self' | 'nodes' | 'groups' | 'runtime' | 'log' | 'sleep' | 'trust'>
@@ -40,6 +43,8 @@ interface Round {
   readonly balance: readonly StoreOffer[] | undefined
   /** When the round started, in Unix milliseconds. */
   readonly fromMs: number
+  /** The full stores and the maps of deleted files, once an object has had too few targets. */
+  shortage?: Promise<{ readonly full: readonly PeerId[]; readonly deleted: ReadonlySet<number> }>
 }
 
 /** The replicas that remain to be created, and the stores that they replace. */
@@ -58,6 +63,7 @@ export class Repair {
   readonly #dependencies: RepairDependencies
   readonly #healths = new Map<VolumeId, Health>()
   readonly #reports = new Map<VolumeId, LossReports>()
+  readonly #exhaustedAtMs = new BoundedMap<PeerId, number>(EXHAUSTED.countMax)
   readonly #rates: RepairRates
   readonly #sinceMs: number
 
@@ -221,14 +227,20 @@ export class Repair {
     try {
       const options = { capability: await volume.capability('write', host.self), timeoutMs: COPY_MS }
       let bytes: Uint8Array | undefined
-      for (const target of (await this.#targetsFor(round, status)).slice(0, missingCount)) {
+      const targets = await this.#targetsFor(round, status)
+      const full = await this.#fullTargetsFor(round, status, targets)
+      for (const target of [...targets, ...full].slice(0, missingCount)) {
         const order = [...stores.sortHealthyFirst(this.#rates.sortUnlimitedFirst(sources)), ...doubted]
         if (!bytes && order[0]) await this.#rates.wait(order[0], status.bytes)
         bytes ??= await fetchFromAny(objects, order, name, options)
         await this.#rates.wait(target, status.bytes)
         const fence = volume.fence !== undefined && { fence: volume.fence }
-        const copy = await objects.put(target, name, bytes, options).catch((thrown: unknown) => {
-          stores.failed(target)
+        const put = objects.put.bind(objects, target, name, bytes, options)
+        const patience = { sleep: host.sleep, isOver: () => !full.includes(target) }
+        const copy = await putWhenFreed(put, patience).catch((thrown: unknown) => {
+          if (full.includes(target) && isFullError(asRoostError(thrown)))
+            this.#exhaustedAtMs.renew(target, host.runtime.nowMs)
+          else stores.failed(target)
           throw thrown
         })
         this.#reportsOf(id).delete(target, hash)
@@ -261,6 +273,24 @@ export class Repair {
     const zones = available.filter((store) => !leaving.includes(store)).map((store) => zoneOf(host, store))
     const wanted = needsAnchor ? offers.filter(({ id, isAlwaysUp }) => isAlwaysUp && !stores.isAvoided(id)) : offers
     return stores.sortHealthyFirst(rankStores(hash, wanted, zones))
+  }
+
+  /** Returns the full stores that should give up trash for an object that is in use, and would otherwise lack a copy. */
+  async #fullTargetsFor(round: Round, status: ObjectStatus, targets: readonly PeerId[]): Promise<PeerId[]> {
+    const { host } = this.#dependencies
+    const { survey, stores, catalog } = round
+    const lackingCount = (catalog.volume?.copiesCount ?? 0) - status.available.length - targets.length
+    if (lackingCount <= 0) return []
+    round.shortage ??= stores.full().then((full) => ({ full, deleted: catalog.maps.listDeleted() }))
+    const { full, deleted } = await round.shortage
+    if (deleted.has(status.place.map)) return []
+    const taken = [...status.available, ...targets]
+    const mayFree = (store: PeerId): boolean =>
+      host.runtime.nowMs - (this.#exhaustedAtMs.get(store) ?? -Infinity) > EXHAUSTED.restMs
+    return full
+      .filter((store) => survey.isAvailable(store) && !taken.includes(store) && mayFree(store))
+      .filter((store) => !host.groups.recovery?.retiring.has(store))
+      .slice(0, lackingCount)
   }
 
   /**

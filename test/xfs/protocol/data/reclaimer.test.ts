@@ -99,6 +99,20 @@ test('a store whose offer is lowered gives up its copies of the trash, which the
   expect(await firstBytes(fixture, '/a')).toEqual([1])
 })
 
+test('a full store gives up trash for the missing copy of a file', async () => {
+  const fixture = await withTrash(3, 3)
+  for (const path of ['/a', '/b', '/c']) await fixture.write(path)
+  for (const path of ['/a', '/b', '/c']) await remove(fixture, path)
+  for (const id of fixture.grid.ids.slice(1)) fixture.grid.machines.get(id)!.disk.capacityBytes = 9 * OBJECT_BYTES_MAX
+  await fixture.simulation.run(60_000)
+  await fixture.write('/live')
+  await fixture.simulation.run(8 * 60_000)
+  const { health } = await fixture.do(({ volume }) => volume.query('health', { type: 'health' }))
+  expect(health).toMatchObject({ failedCount: 0 })
+  expect(await spaceOf(fixture)).toMatchObject({ liveBytes: OBJECT_BYTES_MAX })
+  expect(await fixture.do(({ volume }) => undelete(volume, { path: '/' }))).toMatchObject({ restoredCount: 3 })
+})
+
 test('a full store keeps the trash whose data a file or snapshot also has', async () => {
   const fixture = await withTrash(3, 1)
   await fixture.write('/a')
