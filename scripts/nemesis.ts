@@ -5,19 +5,20 @@ import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildRelease, CURRENT, type Build } from '../test/compat/release.ts'
 import { Nemesis } from '../test/nemesis/nemesis.ts'
-import { drawPlan } from '../test/nemesis/plan.ts'
+import { drawPlan, drawSoakPlan } from '../test/nemesis/plan.ts'
 import { whyNoNamespaces } from '../test/support/namespaces.ts'
 
 const USAGE = `usage: node scripts/nemesis.ts SEED MINUTES [OPTIONS]
   --build COMMIT|DIR  test that commit or built checkout instead of the working tree
   --no-load           skip the fault that loads the host
+  --soak              never restart the first machine, and check that its use of resources levels off
   --plant             damage the grid at the end, so that the run must fail
   --keep              keep the history and logs even if the run passes`
 
 const flag = { type: 'boolean', default: false } as const
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { build: { type: 'string' }, 'no-load': flag, plant: flag, keep: flag },
+  options: { build: { type: 'string' }, 'no-load': flag, soak: flag, plant: flag, keep: flag },
 })
 const [seed = -1, minutes = 0] = positionals.map(Number)
 const isValid = Number.isSafeInteger(seed) && seed >= 0 && Number.isFinite(minutes) && minutes >= 0.5
@@ -27,7 +28,7 @@ if (problem) {
   process.exit(2)
 }
 
-const plan = drawPlan(seed, minutes)
+const plan = (values.soak ? drawSoakPlan : drawPlan)(seed, minutes)
 const episodes = plan.episodes.filter((episode) => !values['no-load'] || episode === 'roll' || episode.fault !== 'load')
 const nemesis = new Nemesis({
   plan: { ...plan, episodes },

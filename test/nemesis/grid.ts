@@ -114,13 +114,19 @@ interface Replica {
   readonly learners: readonly string[]
 }
 
-/** Kills the processes in a host's namespace and their descendants, which may have left it. Returns their number. */
-function killProcessesOn({ through }: TestHost): number {
+/** Lists the processes in a host's namespace and their descendants, which may have left it. */
+export function processesOn({ through }: TestHost): Set<number> {
   const linesOf = (program: string, ...args: string[]): string[] =>
     execFileSync(program, args, { encoding: 'utf8' }).split('\n').filter(Boolean)
   const pids = new Set(linesOf('ip', 'netns', 'pids', through.at(-1)!).map(Number))
   const family = linesOf('ps', '-eo', 'pid=,ppid=').map((line) => line.trim().split(/ +/).map(Number))
   for (const pid of pids) for (const [child, parent] of family) if (parent === pid) pids.add(child!)
+  return pids
+}
+
+/** Kills a host's processes, and returns their number. */
+function killProcessesOn(host: TestHost): number {
+  const pids = processesOn(host)
   for (const pid of pids) {
     try {
       const group = /:freezer:(.*roost-units.*)/.exec(readFileSync(`/proc/${pid}/cgroup`, 'utf8'))?.[1]

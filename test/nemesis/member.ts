@@ -56,6 +56,11 @@ export class Member {
     this.#shells = new ShellPool(['nsenter', `--target=${this.#relay.pid}`, '--net', '--mount', 'env', '-C', home], env)
   }
 
+  /** The process of the latest daemon. */
+  get pid(): number {
+    return this.#pid!
+  }
+
   /** Waits until commands can run. */
   async boot(): Promise<void> {
     await once(this.#relay.stdout!, 'readable')

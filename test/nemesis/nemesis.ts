@@ -9,6 +9,7 @@ import { buildRelease, CURRENT, LATEST_RELEASE, type Build } from '../compat/rel
 import { checkBystanders, checkErrors, checkLog, type Violation } from './checks.ts'
 import { Clients } from './clients.ts'
 import { FAULTS } from './faults.ts'
+import { checkFootprints, measureFootprint, type Footprint } from './footprint.ts'
 import { Grid } from './grid.ts'
 import { History } from './history.ts'
 import type { Member } from './member.ts'
@@ -90,17 +91,23 @@ export class Nemesis {
   }
 
   async #play(): Promise<void> {
-    const { shape, episodes } = this.#options.plan
+    const { shape, episodes, soakMinutes } = this.#options.plan
     this.#say(`starting ${shape.name}; the history is in ${this.#directory}`)
     await this.#grid.start()
     await this.#startWorkloads(UPGRADE_WORKLOADS)
     if (shape.isUpgraded) await this.#upgrade()
     await this.#startWorkloads(LATER_WORKLOADS)
     await this.#requireService('before the faults')
+    const [footprints, endMs] = [[] as Footprint[], this.#history.nowMs + (soakMinutes ?? Infinity) * 60_000]
     for (const episode of episodes) {
+      if (this.#history.nowMs > endMs) break
       if (episode === 'roll') await this.#roll()
       else await this.#playEpisode(episode)
+      if (soakMinutes === undefined) continue
+      footprints.push(await measureFootprint(this.#grid.admin))
+      this.#say(`${this.#grid.admin.name} uses ${JSON.stringify(footprints.at(-1))}`)
     }
+    if (soakMinutes !== undefined) this.#violations.push(...checkFootprints(footprints))
     this.#grid.marks.hurry()
     await this.#grid.settle()
     this.#say('healed')

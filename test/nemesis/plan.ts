@@ -40,6 +40,8 @@ export interface Plan {
   readonly shape: Shape
   /** A `roll` restarts every machine in turn. */
   readonly episodes: readonly (Episode | 'roll')[]
+  /** If set, the faults end after this long, and the first machine's use of resources must have levelled off. */
+  readonly soakMinutes?: number
 }
 
 /** These lie around the 30 s after which votes move and locks expire, the 45 s lease, and the minute before a restart. */
@@ -81,6 +83,18 @@ export function drawPlan(seed: number, minutes: number): Plan {
     leftSeconds -= seconds + (hasSecond ? secondSeconds : 0) + RECOVERY_SECONDS
   }
   return { seed, shape, episodes }
+}
+
+/** Draws faults that never restart the first machine, so that a leak in its daemon has time to show. */
+export function drawSoakPlan(seed: number, minutes: number): Plan {
+  const { shape, episodes } = drawPlan(seed, minutes)
+  const restarts = new Set<FaultName>(['kill', 'down', 'broken-files', 'broken-jobs'])
+  const spare = <One extends Strike>(strike: One): One =>
+    strike.victim === 0 && restarts.has(strike.fault) ? { ...strike, fault: 'isolate' } : strike
+  const spared = episodes.flatMap((one) =>
+    one === 'roll' ? [] : { ...spare(one), ...(one.second && { second: spare(one.second) }) },
+  )
+  return { seed, shape, episodes: spared, soakMinutes: minutes }
 }
 
 /** Draws a rolling restart, and then one brief fault for each of three machines. */
