@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
+import { isInExecve } from '../../../lib/common/index.ts'
 
 /**
  * Identifies a process despite id reuse. `begun` is its start time: clock ticks since boot on Linux (/proc/PID/stat,
@@ -52,17 +53,11 @@ const EXEC_WAIT_MS = 20
  * mount is calling. One that is still on its way to the mount holds the lock too, so this waits briefly for the outcome.
  */
 export function isFlushingInExec(pid: number | string): boolean {
-  // Some sandboxes' kernels report no text size at all.
-  for (let waitedMs = 0; hasNoText(pid) && !hasNoText('self'); waitedMs++) {
+  for (let waitedMs = 0; isInExecve(pid); waitedMs++) {
     if (waitedMs === EXEC_WAIT_MS || /request_wait_answer|fuse/.test(readText(`/proc/${pid}/wchan`) ?? '')) return true
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
   }
   return false
-}
-
-/** The size of a program's text is 0 until it has been loaded. Like `wchan`, this file needs no lock. */
-function hasNoText(pid: number | string): boolean {
-  return /^[1-9]\d* \d+ \d+ 0 /.test(readText(`/proc/${pid}/statm`) ?? '')
 }
 
 function inspectMarked({ pid, begun }: ProcessMark): ReturnType<typeof inspectProcess> {

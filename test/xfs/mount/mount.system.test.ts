@@ -143,6 +143,19 @@ def code(call, *args):
     expect(output.split('\n')).toEqual(['EAGAIN None', '(5, 10)', 'ETIME'])
   })
 
+  test('lets execve finish while the daemon cannot save a file that it closes', async () => {
+    const output = await python(`
+      with open('a/exec', 'w') as file: file.write('old'); file.flush(); os.fsync(file)
+      file = os.open('a/exec', os.O_RDWR | os.O_CLOEXEC)
+      fcntl.lockf(file, fcntl.LOCK_EX)
+      os.write(file, b'new')
+      daemon = ${(await grid.daemons())[0]!.process.pid}
+      os.kill(daemon, signal.SIGSTOP)
+      os.execvp('sh', ['sh', '-c', f'kill -CONT {daemon}; echo started'])`)
+    expect(output).toBe('started')
+    await expect.poll(() => sh('cat b/exec'), { timeout: 30_000 }).toBe('new')
+  })
+
   test('lets SQLite write one database from two nodes', async () => {
     await sh('sqlite3 a/db "create table t(n); insert into t values (0)"')
     const updates = 'begin immediate; update t set n = n + 1; commit;'.repeat(5)

@@ -1,4 +1,5 @@
 import { constants, existsSync } from 'node:fs'
+import { isInExecve } from '../../../lib/common/index.ts'
 import { OBJECT_BYTES_MAX } from '../../protocol/index.ts'
 import { errnoOf, FuseError, openReply, type BodyOf, type KernelCache } from '../fuse/index.ts'
 import { isInSnapshot, writable, type Inode, type Session, type View } from '../session/index.ts'
@@ -12,6 +13,8 @@ const ACCESS_MODE = 3
 /** The most chunks that are fetched ahead of a sequential reader. */
 const AHEAD_COUNT_MAX = 8
 const THREADS_COUNT_MAX = 1_024
+/** How long execve(2) waits for a file that it closes to be saved. */
+const EXECVE_WAIT_MS = 100
 
 interface Description {
   readonly file: OpenFile
@@ -181,8 +184,25 @@ export class Descriptions {
     this.#session.writeBehind.report()
   }
 
-  /** Handles the `close` of one of a description's descriptors. */
-  async flush({ handle, owner }: BodyOf<'flush'>, thread: number): Promise<void> {
+  /**
+   * Handles the `close` of one of a description's descriptors. A slow one inside execve(2) finishes in the background:
+   * its result is ignored anyway, and it blocks whatever reads the process in /proc, which may be the daemon.
+   */
+  flush(body: BodyOf<'flush'>, thread: number): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    let onError: (thrown: unknown) => void = reject
+    const timer = setTimeout(() => {
+      if (!isInExecve(thread)) return
+      onError = (thrown) => this.#session.writeBehind.reportLater(thrown)
+      resolve()
+    }, EXECVE_WAIT_MS)
+    void this.#flush(body, thread)
+      .then(resolve, (thrown: unknown) => onError(thrown))
+      .finally(() => clearTimeout(timer))
+    return promise
+  }
+
+  async #flush({ handle, owner }: BodyOf<'flush'>, thread: number): Promise<void> {
     const { writeBehind } = this.#session
     const description = this.#get(handle)
     const { file, isWritable, writers } = description
