@@ -95,7 +95,7 @@ export class ChunkPacks {
   /** Forgets the packs that are no longer on disk. Someone may have deleted them to free space. */
   async refresh(): Promise<void> {
     const present = new Set(this.#list())
-    if (this.#index.packs.keys().some((pack) => !present.has(pack))) this.release()
+    if ([...this.#index.packs.keys()].some((pack) => !present.has(pack))) this.release()
     await this.load()
   }
 
@@ -112,7 +112,7 @@ export class ChunkPacks {
     await this.refresh()
     const [{ packs, places }, slice] = [this.#loaded, new TimeSlice()]
     const kept = Map.groupBy(
-      places.entries().filter(([sha256]) => wanted.has(sha256)),
+      [...places].filter(([sha256]) => wanted.has(sha256)),
       ([, { pack }]) => pack,
     )
     const isSparse = (pack: string): boolean =>
