@@ -5,7 +5,7 @@ import { RoostError } from '../../../overlay/index.ts'
 import { withSameLast } from '../../client/index.ts'
 import { describeEstimate } from '../../protocol/index.ts'
 import type { Prospect } from '../../service/index.ts'
-import { readHistory, writeHistory } from './history.ts'
+import { readHistory, writeHistory } from '../history.ts'
 
 interface ChoiceOptions {
   readonly grids: string

@@ -13,7 +13,7 @@ import {
 import type { Submitted } from '../../service/index.ts'
 import { submitDescription, warnIfUnderReplicated, withReservation, type Submittable } from '../../client/index.ts'
 import type { JobOptions } from '../job-options.ts'
-import { readHistory, writeHistory } from './history.ts'
+import { readHistory, writeHistory } from '../history.ts'
 import type { PastJob } from './past-job.ts'
 import type { StagingOptions } from './staging-options.ts'
 import { strayPlaceholderNotes } from './stray-placeholders.ts'

@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { CommandContext } from '../../overlay/contract/index.ts'
 
 /** When there are more entries, the older half is removed. */
 const ENTRIES_COUNT_MAX = 2_000
