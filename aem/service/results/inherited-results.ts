@@ -13,6 +13,7 @@ import {
 } from '../../data/results/index.ts'
 import { encodeStatement } from '../http/index.ts'
 import type { ResultCall } from './held-results.ts'
+import { ParallelWrites, type ParallelWrite } from './parallel-writes.ts'
 import type { ResultPlans } from './result-plans.ts'
 import type { ResultRouter } from './result-router.ts'
 
@@ -35,7 +36,7 @@ interface Dependencies {
 
 /**
  * Applies the changes of the jobs in `stage.results` to a new sandbox, in order. Returns warnings for the unit's stderr.
- * Throws `UNIT_FAILED` if a file cannot be fetched.
+ * Throws `UNIT_FAILED` if a file cannot be fetched, or if two of the jobs changed it in parallel.
  */
 export async function inheritResults(
   dependencies: Dependencies,
@@ -45,15 +46,20 @@ export async function inheritResults(
 ): Promise<string[]> {
   const submission = Buffer.from(encodeStatement(order.statement!)).toString('base64')
   const warnings: string[][] = []
+  const names = new Map<JobId, string>()
+  const writes = new ParallelWrites(async (id) => {
+    if (!names.has(id)) names.set(id, await dependencies.plans.nameOf(id))
+    return names.get(id)!
+  })
   for (const reference of order.earlierJobs ?? []) {
     const jobId = earlierJobFor(reference, order.array?.index)
     for (let tries = 1; ; tries++)
       try {
-        warnings.push(
-          await apply(dependencies, order, sandbox, { jobId, submission, signal, caller: { via: 'process' } }),
-        )
+        const call: ResultCall = { jobId, submission, signal, caller: { via: 'process' } }
+        warnings.push(await apply(dependencies, order, sandbox, call, writes))
         break
       } catch (thrown) {
+        if (thrown instanceof ParallelWriteError) throw thrown
         if (tries === TRIES_COUNT_MAX) throw cannotInherit(jobId, thrown)
         await setTimeout(RETRY_MS, undefined, { signal })
       }
@@ -67,6 +73,7 @@ async function apply(
   { overlay }: UnitOrder,
   sandbox: string,
   call: ResultCall,
+  writes: ParallelWrites,
 ): Promise<string[]> {
   const source: ResultSource = {
     list: (request) => router.list(request, call),
@@ -84,11 +91,14 @@ async function apply(
     policy: overlay ? { decide: () => 'replace' } : LAST_WRITER_WINS,
     suffix: `.roost-${call.jobId.slice(0, 10)}`,
   })
+  const [conflict, ...others] = overlay ? [] : await writes.find(entries, destination)
+  if (conflict) throw new ParallelWriteError(conflict, others.length)
   for (const { entry } of entries)
     if (entry.type === 'deleted') await destination.remove(entry, { isForced: Boolean(overlay) })
   const { placed, skipped } = await download(source, entries, destination, { keepsAllLinks: true })
   const failed = skipped.find(({ entry, error }) => error && entry.type !== 'skipped')
   if (failed) throw new RoostError('TRANSFER_FAILED', `${JSON.stringify(failed.entry.name)}: ${failed.reason}`)
+  writes.add(entries)
   return [
     ...(exited.length < units.length ? ['the files of its unfinished units are not included'] : []),
     ...cachesIn(entries).map((name) => `the cache directory ${name} is not included`),
@@ -97,6 +107,14 @@ async function apply(
       .filter(({ entry, placement }) => placement.name !== entry.name)
       .map(({ entry, placement }) => `another version of ${entry.name} is in ${placement.name}`),
   ].map((text) => `job ${call.jobId}: ${text}`)
+}
+
+class ParallelWriteError extends RoostError {
+  constructor({ name, jobs }: ParallelWrite, othersCount: number) {
+    const files = JSON.stringify(name) + (othersCount > 0 ? ` and ${othersCount} more` : '')
+    const advice = 'give each its own file, or merge the versions in your folder and rerun this job'
+    super('UNIT_FAILED', `jobs ${jobs.join(' and ')} wrote different contents to ${files} in parallel; ${advice}`)
+  }
 }
 
 function cannotInherit(jobId: JobId, cause: unknown): RoostError {

@@ -104,6 +104,11 @@ export class ResultPlans {
     return chooseUnits(id, [...started.values()], attempt)
   }
 
+  /** Returns a job's name, which any member may read. */
+  async nameOf(id: JobId): Promise<string> {
+    return (await this.#dependencies.remoteJobs.look(id)).name
+  }
+
   /** Returns the nodes on which units of a job, array or element have exited. */
   async nodesOf(id: JobId, signal: AbortSignal): Promise<ReadonlySet<PeerId>> {
     const nodes = new Set<PeerId>()
