@@ -14,6 +14,7 @@ import type { Submitted } from '../../service/index.ts'
 import { submitDescription, warnIfUnderReplicated, withReservation, type Submittable } from '../../client/index.ts'
 import type { JobOptions } from '../job-options.ts'
 import { readHistory, writeHistory } from '../history.ts'
+import { recordRerun, type Repetition } from '../runs.ts'
 import type { PastJob } from './past-job.ts'
 import type { StagingOptions } from './staging-options.ts'
 import { strayPlaceholderNotes } from './stray-placeholders.ts'
@@ -27,8 +28,7 @@ export interface Plan extends Submittable {
   readonly recipe?: Recipe | undefined
   /** The path and query to open in a browser, on the job's first forwarded port. */
   readonly page?: string
-  /** The id of the job that this one repeats. */
-  readonly repeats?: string
+  readonly repeats?: Repetition
 }
 
 /** The command line behind a job. It stays on this machine, so that `roost rerun` can read the same files again. */
@@ -78,7 +78,7 @@ export async function submitAndRemember(context: CommandContext, plan: Plan): Pr
   })
   if (plan.recipe) writeHistory(context, submitted.id, plan.recipe)
   else writeHistory(context, `${submitted.id}.signed`, digest)
-  if (plan.repeats !== undefined) writeHistory(context, `${plan.repeats}.rerun`, submitted.id)
+  if (plan.repeats) recordRerun(context, submitted.id, plan.repeats)
   return submitted
 }
 
@@ -95,10 +95,4 @@ function digestOf(description: Plain, inputs: readonly InputFile[]): string {
 
 export function recipeOf(context: CommandContext, id: string): Recipe | undefined {
   return readHistory(context, id) as Recipe | undefined
-}
-
-/** Returns the id of the job's latest rerun from this machine, or its own if it has none. */
-export function latestRunOf(context: CommandContext, id: string): string {
-  const next = readHistory(context, `${id}.rerun`)
-  return typeof next === 'string' ? latestRunOf(context, next) : id
 }

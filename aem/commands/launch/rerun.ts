@@ -78,8 +78,7 @@ export async function planRerun(
   const { items, elements } = recipe
     ? await currentItems(context, past, wanted)
     : { items: undefined, elements: wanted }
-  if (elements?.length === 0)
-    return `job ${shortId(past.job.id)} has nothing to repeat${wanted?.length === 0 ? ': nothing has failed' : ''}`
+  if (elements?.length === 0) return `job ${shortId(past.job.id)} has nothing to repeat: nothing has failed`
   const startsOver = overrides.fresh === true || overrides.resume === false
   const stored = startsOver && canContinue(past.description) ? withoutResults(past) : past
   const base = recipe
@@ -92,15 +91,15 @@ export async function planRerun(
     })
   const given = jobFieldsOf(overrides)
   const raw = {
-    ...(deps && (await dependenciesFor(context, past.description))),
+    ...(deps && (await dependenciesFor(context, past.description, elements))),
     ...(await openReservation(context, past)),
     ...Object.fromEntries(Object.entries(base.raw).filter(([field]) => !DROPPED_FIELDS.has(field) || field in given)),
     ...(elements && wholeArray && { only: subsetText(wholeArray, elements) }),
   }
   const unlinked = checked({
     ...base,
-    raw: mergeFields(raw, linkedFilesFor(context, past.description)),
-    repeats: past.job.id,
+    raw: mergeFields(raw, await linkedFilesFor(context, past.description)),
+    repeats: { id: past.id, isPartial: elements !== undefined },
   })
   const linked = (await withEarlierResults(context, unlinked)).raw as JobFields
   const plan = { ...unlinked, raw: startsOver ? linked : withContinuation(context, past, linked, { failed, deps }) }
@@ -123,7 +122,8 @@ function usableRecipe(context: CommandContext, { id, description: { stage } }: P
 
 /**
  * Chooses the items of a rerun. A whole job looks for them again. Single elements keep their numbers: corrected lines
- * replace the old ones, and items that have been removed are skipped.
+ * replace the old ones, and items that have been removed are skipped. Throws `CONFLICT` if that leaves nothing to run, or
+ * if a new line may be the correction of one that is gone.
  */
 async function currentItems(
   context: CommandContext,
@@ -148,16 +148,21 @@ async function currentItems(
   if (lines?.length === items.length && lines.every((line, at) => chosen.has(at + 1) || line === items[at]))
     return { items: current, elements }
   const listed = lines && new Set(lines)
-  const remaining = elements.filter((index) => {
-    const item = items[index - 1] ?? ''
-    const exists = listed?.has(item) ?? existsSync(resolve(directory, item))
-    if (!exists)
-      context.output.progress(
-        `skipping ${itemLabels([item], each)[0]}, which is no longer in ${file ?? directory}`,
-        'warning',
-      )
-    return exists
-  })
+  const itemOf = (index: number): string => items[index - 1] ?? ''
+  const { remaining = [], gone = [] } = Object.groupBy(elements, (index) =>
+    (listed?.has(itemOf(index)) ?? existsSync(resolve(directory, itemOf(index)))) ? 'remaining' : 'gone',
+  )
+  const labels = itemLabels(gone.map(itemOf), each)
+  const known = new Set(items)
+  const hasNewLines = lines?.some((line) => !known.has(line))
+  if (gone.length > 0 && (hasNewLines || remaining.length === 0)) {
+    const keepLines = file === undefined ? '' : 'correct lines in place without adding or moving others, '
+    throw new RoostError('CONFLICT', `cannot repeat ${labels[0]}, which is no longer in ${file ?? directory}`, {
+      hint: `${keepLines}rerun the whole job, or add --same to use the original items`,
+    })
+  }
+  for (const label of labels)
+    context.output.progress(`skipping ${label}, which is no longer in ${file ?? directory}`, 'warning')
   return { items: original, elements: remaining }
 }
 

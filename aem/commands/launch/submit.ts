@@ -75,9 +75,10 @@ export async function submit(
     submissionOf,
   })
   for (const { id } of jobs.map((job) => accepted.get(job)!)) await announce(id, options)
+  const pipeline = [...accepted.values()].map(({ id }) => id)
   let status = 0
   for (const [job, submitted] of options.wait ? accepted : []) {
-    const finished = await finishJob(context, submitted.id, job.description)
+    const finished = await finishJob(context, submitted.id, job.description, pipeline)
     accepted.set(job, { ...submitted, ...finished.report })
     status ||= finished.status
   }

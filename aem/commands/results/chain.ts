@@ -7,12 +7,14 @@ import {
   mergeFields,
   readDescription,
   SAME_ELEMENT,
+  submittedIdOf,
   type Dependency,
   type JobFields,
 } from '../../protocol/index.ts'
 import { Journal } from '../../data/results/index.ts'
 import type { JobList, ResultPlan } from '../../service/index.ts'
 import { requestJson, shortId, type Submittable } from '../../client/index.ts'
+import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
 import { findPlan } from './plan.ts'
 
 /** How many jobs with a singleton's name are checked for its folder. */
@@ -20,14 +22,19 @@ const NAMESAKES_COUNT_MAX = 10
 
 /**
  * Lets a job see what its dependencies wrote, as it would on a shared file system. Lists those that ran in a copy of
- * the same folder in `stage.results`, after the jobs that they built on, and warns about the others.
+ * the same folder in `stage.results`, after the jobs that they built on, and warns about the others. A partial
+ * rerun of an array comes after the runs that have its other elements.
  */
 export async function withEarlierResults(context: CommandContext, job: Submittable): Promise<Submittable> {
   const { stage, after = [], singleton, name, array } = readDescription(job.raw)
   if (!stage.here || stage.results) return job
   const directory = await realPathOf(stage.directory ?? job.directory ?? '.')
   const results = new Set<string>()
-  for (const { job: id, on } of [...(singleton ? await lastNamesake(context, name, directory) : []), ...after]) {
+  const dependencies = [...(singleton ? await lastNamesake(context, name, directory) : []), ...after]
+  const runs = dependencies.flatMap(({ job: id, on }) =>
+    [...runsCompletedBy(context, id), id].map((run) => ({ id: run, on })),
+  )
+  for (const { id, on } of runs) {
     const plan = await ownPlan(context, id)
     if (plan?.folder?.isShared && stage.here !== 'copy') continue
     if (!plan || on === 'started' || !(await ranInCopyOf(plan, directory))) {
@@ -39,6 +46,7 @@ export async function withEarlierResults(context: CommandContext, job: Submittab
     for (const earlier of plan.after ?? []) results.add(isPaired ? earlier : earlierJobFor(earlier))
     results.add(isPaired ? plan.id + SAME_ELEMENT : plan.id)
   }
+  for (const reference of results) if (await isReplaced(context, reference, results)) results.delete(reference)
   if (results.size === 0) return job
   if (results.size > EARLIER_JOBS_MAX)
     context.output.progress(`${name} sees only the files of the last ${EARLIER_JOBS_MAX} jobs in its chain`, 'warning')
@@ -46,6 +54,18 @@ export async function withEarlierResults(context: CommandContext, job: Submittab
     ...job,
     raw: mergeFields(job.raw as JobFields, { stage: { results: [...results].slice(-EARLIER_JOBS_MAX) } }),
   }
+}
+
+/** Returns whether a job's files give way to those of a listed rerun, which neither completes nor continues it. */
+async function isReplaced(context: CommandContext, reference: string, results: ReadonlySet<string>): Promise<boolean> {
+  const id = submittedIdOf(reference)
+  const partial = partialRerunsOf(context, id)
+  for (const rerun of rerunsOf(context, id)) {
+    if (partial.includes(rerun) || !(results.has(rerun) || results.has(rerun + reference.slice(id.length)))) continue
+    const { after = [] } = (await ownPlan(context, rerun)) ?? {}
+    if (!after.some((earlier) => submittedIdOf(earlier) === id)) return true
+  }
+  return false
 }
 
 /** Finds the job that a singleton continues, unless its results are already in the folder. */

@@ -5,7 +5,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { barText, ProgressLine } from '../../../lib/terminal/index.ts'
 import { diskError, missingOutputs } from '../../data/disk/index.ts'
 import { isIgnoredIn } from '../../data/folders/scan/index.ts'
-import { earlierJobFor, parseElementId } from '../../protocol/index.ts'
+import { earlierJobFor, parseElementId, submittedIdOf } from '../../protocol/index.ts'
 import {
   download,
   hasBuildFile,
@@ -20,12 +20,13 @@ import {
 } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId } from '../../client/index.ts'
+import { partialRerunsOf } from '../runs.ts'
 import { findPlan, unitDirectory } from './plan.ts'
 import { FetchReport, filesText } from './report.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
 
-interface FetchOptions {
+interface FetchOptions extends Pick<BringBackOptions, 'pipeline'> {
   readonly to: string
   readonly force?: boolean | undefined
   readonly merge?: boolean | undefined
@@ -38,6 +39,8 @@ interface FetchOptions {
 export interface BringBackOptions {
   /** Searches the job's output for errors, because the user has not seen it. */
   readonly checksOutput?: boolean
+  /** The jobs that were submitted together with it. */
+  readonly pipeline?: readonly string[] | undefined
 }
 
 export interface BroughtBack {
@@ -53,7 +56,7 @@ export interface BroughtBack {
 export async function bringBack(
   interruptible: CommandContext,
   id: string,
-  { checksOutput }: BringBackOptions = {},
+  { checksOutput, pipeline }: BringBackOptions = {},
 ): Promise<BroughtBack> {
   const signal = interruptible.signal.aborted ? new AbortController().signal : interruptible.signal
   const fetch: CommandContext['fetch'] = (input, init) => interruptible.fetch(input, { ...init, signal })
@@ -62,7 +65,7 @@ export async function bringBack(
   try {
     const plan = await findPlan(context, id)
     const { folder, outputs = [] } = plan
-    if (folder && !folder.isShared) await fetchFolder(context, plan, { to: folderPath(plan) }, report)
+    if (folder && !folder.isShared) await fetchFolder(context, plan, { to: folderPath(plan), pipeline }, report)
     else if (!folder && outputs.length > 0)
       await fetchResults(context, plan, { to: '.', selection: { outputs }, updates: true }, report)
     const paths = [...new Set(report.files.map(({ path }) => path))]
@@ -104,7 +107,7 @@ export async function fetchFolder(
 export async function fetchResults(
   context: CommandContext,
   plan: ResultPlan,
-  { to, force, merge, selection, updates = false }: FetchOptions,
+  { to, force, merge, selection, pipeline, updates = false }: FetchOptions,
   report: FetchReport,
 ): Promise<void> {
   const [job, source] = [jobOf(plan), resultSource(context, plan.id)]
@@ -119,6 +122,8 @@ export async function fetchResults(
   const merging = new Merge(journal, { ...job, updates: job.updates || updates }, listing.entries, {
     to,
     force,
+    partialReruns: partialRerunsOf(context, submittedIdOf(plan.id)),
+    parallel: plan.folder && { pipeline: pipeline ?? [] },
     suffixOf,
     isIgnored: (name) => plan.folder !== undefined && isIgnoredIn(journal.directory, join(journal.directory, name)),
     suffix: isMerged || updates ? suffixOf(plan.id) : undefined,

@@ -36,12 +36,17 @@ export interface FinishedJob {
 }
 
 /** `submit --wait`: waits for a job and fetches its results. Ctrl-C leaves the job running, as with sbatch. */
-export async function finishJob(context: CommandContext, id: string, { stage }: JobDescription): Promise<FinishedJob> {
+export async function finishJob(
+  context: CommandContext,
+  id: string,
+  { stage }: JobDescription,
+  pipeline: readonly string[],
+): Promise<FinishedJob> {
   const fetches = stage.here !== undefined || (stage.out.length > 0 && stage.to === undefined)
   const ended = await jobEnd(context, { id, lastNumber: 1 }).catch(async (thrown: unknown) => {
     if (!context.signal.aborted) throw asRoostError(thrown)
     const short = shortId(id)
-    if (fetches) await bringBack(context, id)
+    if (fetches) await bringBack(context, id, { pipeline })
     throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`, {
       hint: `job ${short} continues; fetch its results with \`roost get ${short}\`, or stop it with \`roost cancel ${short}\``,
     })
@@ -49,7 +54,7 @@ export async function finishJob(context: CommandContext, id: string, { stage }: 
   const { state, exitCode, reason } = ended
   if (state !== 'done') context.output.progress(`job ${id} ${state}: ${inLocalTime(reason)}`)
   const [back] = await Promise.all([
-    fetches ? bringBack(context, id, { checksOutput: true }) : undefined,
+    fetches ? bringBack(context, id, { checksOutput: true, pipeline }) : undefined,
     awaitBackups(context, id),
   ])
   return {

@@ -1,11 +1,12 @@
 import { posix } from 'node:path'
-import { RoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isSafeName } from '../../data/disk/index.ts'
 import { listResults, type ResultEntry, type Selection } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId, unitName } from '../../client/index.ts'
 import { sizeText } from '../../../lib/terminal/index.ts'
+import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
 import { fetchFolder, fetchResults, folderPath } from './fetch.ts'
 import { findPlan } from './plan.ts'
 import { FetchReport, filesText, unitFields } from './report.ts'
@@ -25,7 +26,8 @@ export interface GetOptions {
 
 /**
  * `roost get JOB [PATH...]`: lists or downloads what a job wrote. The results of a job that ran in a copy of a folder
- * form one tree. For other jobs, each array element, and each unit if there are several, gets a subdirectory.
+ * form one tree. For other jobs, each array element, and each unit if there are several, gets a subdirectory. An
+ * array and its partial reruns are fetched together, so that each element's newest result arrives.
  */
 export async function get(
   context: CommandContext,
@@ -40,20 +42,42 @@ export async function get(
   const selection = selectionOf(plan, names, options)
   const report = new FetchReport(context.output, { printsPaths: true })
   const { to, force, merge } = options
+  const ids = [...runsCompletedBy(context, plan.id), plan.id, ...partialRerunsOf(context, plan.id)]
+  const isWhole = !options.list && !selection.paths && options.unit === undefined && options.attempt === undefined
+  const runs: ResultPlan[] = []
+  for (const id of isWhole ? ids : [plan.id]) {
+    const run =
+      id === plan.id ? plan : await findPlan(context, id).catch((thrown: unknown) => report.fail(asRoostError(thrown)))
+    if (run) runs.push(run)
+  }
+  if (!isWhole && ids.length > 1) {
+    const others = ids.filter((id) => id !== plan.id).map((id) => shortId(id))
+    context.output.progress(`this leaves out the array's other runs: ${others.join(', ')}`, 'warning')
+  }
   if (plan.folder?.isShared) {
     const message = `job ${shortId(plan.id)} ran in place, so its files are already in ${plan.folder.directory}`
     if (to !== undefined) throw new RoostError('CONFLICT', message, { hint: 'copy them from there' })
     context.output.progress(message, 'warning')
   } else if (options.list) return list(context, plan, selection, report)
-  else if (plan.folder && !selection.paths && options.unit === undefined && options.attempt === undefined)
-    await fetchFolder(context, plan, { to: to ?? folderPath(plan), force }, report)
-  else await fetchResults(context, plan, { selection, to: to ?? '.', force, merge }, report)
+  else if (plan.folder && isWhole)
+    for (const run of runs) await fetchFolder(context, run, { to: to ?? folderPath(plan), force }, report)
+  else
+    for (const run of withNewestElements(runs))
+      await fetchResults(context, run, { selection, to: to ?? '.', force, merge }, report)
   if (plan.folder && !selection.paths) await warnOfScriptErrors(context, plan)
   report.throwIfIncomplete()
-  if (!plan.hasEnded)
-    context.output.progress(`job ${shortId(plan.id)} has not ended, so its results may be incomplete`, 'warning')
+  for (const { id } of runs.filter(({ hasEnded }) => !hasEnded))
+    context.output.progress(`job ${shortId(id)} has not ended, so its results may be incomplete`, 'warning')
   if (report.files.length === 0 && !plan.folder?.isShared) await explainNoFiles(context, plan, selection)
   context.output.document(report.toJSON())
+}
+
+/** Removes the elements that a later run has started, and the runs that have none left. */
+function withNewestElements(runs: readonly ResultPlan[]): ResultPlan[] {
+  const newest = new Map(runs.flatMap(({ id, units }) => units.map(({ element }) => [element, id] as const)))
+  return runs
+    .map((run) => ({ ...run, units: run.units.filter(({ element }) => newest.get(element) === run.id) }))
+    .filter(({ units }) => units.length > 0 || runs.length === 1)
 }
 
 function selectUnits(plan: ResultPlan, { unit, attempt }: GetOptions): ResultPlan {

@@ -30,6 +30,8 @@ export class FetchReport {
   readonly #removed = new Set<string>()
   /** `path` is where the previous version was kept. */
   readonly #kept: { readonly name: string; readonly path: string }[] = []
+  /** The files that a job which ran in parallel wrote too, each with that job. */
+  readonly #contested = new Map<string, string>()
   readonly #output: Output
   readonly #printsPaths: boolean
   #warningsCount = 0
@@ -80,7 +82,8 @@ export class FetchReport {
   }
 
   /** Reports the local files that were renamed or removed. */
-  addMerge({ kept, removed }: Merge, to: string): void {
+  addMerge({ kept, removed, contested }: Merge, to: string): void {
+    for (const [name, job] of contested) this.#contested.set(name, job)
     for (const { name, keptAs, isEdited } of kept) {
       const path = join(to, keptAs)
       this.#kept.push({ name, path })
@@ -134,14 +137,17 @@ export class FetchReport {
       const [local, path] = [join(to, name), join(to, placement.name)]
       const isKept = placement.outcome !== 'refused'
       this.#conflicts.push({ ...unitFields(unit), name: entry.name, cause: 'local', ...(isKept && { path }) })
-      if (isKept)
-        this.#warn(`${local} ${conflictReason(name, placement.name, entry.base)}; the job's version is ${path}`)
+      const other = this.#contested.get(name)
+      const reason = other
+        ? `was also written by job ${shortId(other)}, which ran in parallel`
+        : conflictReason(name, placement.name, entry.base)
+      if (isKept) this.#warn(`${local} ${reason}; the job's version is ${path}`)
       else {
         if (conflicts.length > 1) this.#warn(`${local} already exists`)
         this.fail(new RoostError('CONFLICT', `${local} already exists`, { hint: 'use --force to overwrite it' }))
       }
     }
-    const isUnsent = conflicts.some(({ entry }) => !entry.base)
+    const isUnsent = conflicts.some(({ entry, name }) => !entry.base && !this.#contested.has(name))
     const advice = isUnsent ? '; to let a job update a file, send it with --in' : ''
     const hint = `compare them, or take the job's with \`roost get ${shortId(id)} --force\`${advice}`
     if (conflicts.length > 0)

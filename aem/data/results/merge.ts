@@ -1,6 +1,6 @@
 import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseUnitId, type JobId, type UnitId } from '../../protocol/index.ts'
+import { parseElementId, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
 import { DATABASE_SUFFIXES, isWithin } from '../disk/index.ts'
 import { parentOf } from '../folders/index.ts'
 import { findDatabases, type DatabasePart } from './databases.ts'
@@ -24,6 +24,10 @@ interface MergeOptions extends Omit<DestinationOptions, 'policy'> {
   /** The journal's directory, as the user would write it. */
   readonly to: string
   readonly force?: boolean | undefined
+  /** The later jobs that repeat some of the job's elements. */
+  readonly partialReruns?: readonly JobId[]
+  /** Makes a result of a job that ran in parallel a conflict. `pipeline` has the jobs that were submitted together. */
+  readonly parallel?: { readonly pipeline: readonly JobId[] } | undefined
   readonly isIgnored: (name: string) => boolean
   /** Returns the suffix for the old version of a file that a job wrote. */
   readonly suffixOf: (job: JobId) => string
@@ -38,12 +42,15 @@ export interface KeptFile {
 
 /**
  * Merges one job's results into a directory. The job may replace what it has seen, and delete that if only jobs wrote it.
- * An earlier result that it has not seen gives up its name and is kept. Any other local file stays as it is.
+ * An earlier result that it has not seen gives up its name and is kept, unless its job ran in parallel. Any other
+ * local file stays as it is.
  */
 export class Merge {
   readonly destination: Destination
   readonly kept: KeptFile[] = []
   readonly removed = new Set<string>()
+  /** The files that a job which ran in parallel wrote too, each with that job. */
+  readonly contested = new Map<string, JobId>()
   readonly #journal: Journal
   readonly #job: FetchedJob
   readonly #options: MergeOptions
@@ -180,12 +187,29 @@ export class Merge {
       return isEditedResult ? 'set-aside' : 'replace'
     }
     if (known?.digest !== local.digest) return 'conflict'
-    if (this.#isFromSuccessor(known)) return 'keep'
+    if (this.#isFromSuccessor(known) || this.#isFromRerun(known, entry)) return 'keep'
     if (this.#isOwn(known)) return 'replace'
     if (!updates || known.isSetAside) return 'conflict'
     if (after.some((earlier) => isPartOf(known.job, earlier))) return 'replace'
-    const isEarlier = (known.submittedAtMs ?? known.atMs) < submittedAtMs || this.#isFromEarlierAttempt(known)
-    return isEarlier ? 'set-aside' : 'conflict'
+    if (this.#isFromEarlierAttempt(known)) return 'set-aside'
+    if (this.#isFromParallelJob(known, local)) {
+      if (entry.type === 'file' && entry.sha256 !== local.digest) this.contested.set(local.name, known.job)
+      return 'conflict'
+    }
+    return (known.submittedAtMs ?? known.atMs) < submittedAtMs ? 'set-aside' : 'conflict'
+  }
+
+  /** A job could not have seen a result that was written after its submission, or by another step of its pipeline. */
+  #isFromParallelJob({ job, submittedAtMs = 0 }: JournalRecord, { stats }: LocalFile): boolean {
+    const { parallel } = this.#options
+    if (!parallel || submittedAtMs > this.#job.submittedAtMs) return false
+    return parallel.pipeline.includes(job) || stats.mtimeMs > this.#job.submittedAtMs
+  }
+
+  /** A partial rerun replaces the results of the same element, and has already been merged with any that were here. */
+  #isFromRerun({ job, unit, isSetAside }: JournalRecord, entry: ResultEntry): boolean {
+    if (isSetAside || !this.#options.partialReruns?.includes(submittedIdOf(job))) return false
+    return elementOf(unit) === elementOf(this.#writers.get(entry)?.unitId) || this.#journal.hasFetched(this.#job.id)
   }
 
   #record(name: string, digest: string, entry: ResultEntry, previous: LocalFile | undefined): void {
@@ -267,6 +291,10 @@ export class Merge {
   #isFromSuccessor({ job }: JournalRecord): boolean {
     return this.#journal.jobRecordOf(job)?.after?.some((earlier) => isPartOf(this.#job.id, earlier)) ?? false
   }
+}
+
+function elementOf(unitId: UnitId = ''): number | undefined {
+  return parseElementId(parseUnitId(unitId)?.jobId ?? '')?.element
 }
 
 function isGap(entry: ResultEntry): boolean {

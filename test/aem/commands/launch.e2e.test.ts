@@ -12,6 +12,10 @@ let other: Machine
 /** Selects the machine of the other member. */
 const REMOTE = '--where=far'
 
+function pipeline(...steps: object[]): string {
+  return steps.map((step) => JSON.stringify({ ...step, where: 'far', stage: { here: true } })).join('\n---\n')
+}
+
 beforeAll(async () => {
   ;[owner, other] = (await gridOf(2, machines)).map(({ machine }) => machine) as [Machine, Machine]
   await other.run('node', 'label', 'far=true')
@@ -85,6 +89,96 @@ test("rerun --same starts from the files of a dependency's rerun", async () => {
   project.write('source', 'new\n')
   await project.sh(`roost rerun --detach ${a} && roost rerun --same --detach ${b} && roost wait @last`)
   expect((await project.sh('roost logs @last')).stdout).toBe('new\n')
+})
+
+test('a dependant and get have the newest result of every element after several partial reruns', async () => {
+  const project = new Project(owner, {
+    'el.sh': 'i=$ROOST_ARRAY_INDEX; echo half >part$i; grep -q $i good && echo $i$(cat tag) >part$i',
+    good: '1 4',
+    tag: 'a',
+    'jobs.yaml': pipeline(
+      { name: 'el', run: 'sh el.sh', array: '1-4' },
+      { name: 'sum', run: 'cat part* >sum', after: 'el' },
+    ),
+  })
+  const [array, sum] = (await project.sh('roost submit jobs.yaml && roost wait @last')).stdout.split('\n')
+  const repeat = (what: string, tag: string) =>
+    project.sh(`echo ${tag} >tag; roost rerun --detach ${what} && roost wait @last`)
+  project.write('good', '1 2 3 4')
+  await repeat(`${array}_2`, 'b')
+  expect((await project.sh(`roost rerun ${sum}`)).stderr).toContain('these elements failed: 3')
+  await repeat(`${array} --failed`, 'c')
+  await repeat(`${array}_2`, 'd')
+  const summed = await project.sh(`roost rerun ${sum}`)
+  expect([summed.status, project.read('sum')], summed.stderr).toEqual([0, '1a\n2d\n3c\n4a\n'])
+  await repeat(`${array}_4`, 'e')
+  for (const _ of [1, 2])
+    expect(await project.sh(`roost get ${array} --to all >&2 && cat all/part?`)).toMatchObject({
+      status: 0,
+      stdout: '1a\n2d\n3c\n4e\n',
+    })
+  expect(await project.sh(`roost rerun ${sum} && cat sum`)).toMatchObject({ status: 0, stdout: '1a\n2d\n3c\n4e\n' })
+})
+
+test('a dependant refuses a partial rerun whose other elements have no note', async () => {
+  const project = new Project(owner, {
+    'jobs.yaml': pipeline({ name: 'el', run: 'pwd', array: '1-2' }, { run: 'pwd', after: 'el' }),
+  })
+  const state = 'export XDG_STATE_HOME="$PWD/.cache"'
+  const [array, last] = (await project.sh(`${state}; roost submit --wait jobs.yaml`)).stdout.split('\n')
+  const outcome = await project.sh(
+    `${state}; roost rerun ${array}_2 && find .cache -name '*.completes' -delete && roost rerun ${last}`,
+  )
+  expect(outcome).toMatchObject({ status: 7, stderr: expect.stringContaining('has only some elements') })
+})
+
+test('a file from an element and get follow partial reruns of an array without a folder', async () => {
+  const project = new Project(owner, {
+    'a.yaml': 'run: echo $TAG >out\narray: 1-2\nenv: { TAG: a }\nstage: { out: [out] }',
+  })
+  const array = (await project.sh('roost submit a.yaml')).stdout.trim()
+  project.write(
+    'b.yaml',
+    `run: cat x y\nafter: ${array}\nstage: { from: { x: "job:${array}_1/out", y: "job:${array}_2/out" } }`,
+  )
+  const reader = (await project.sh('roost submit --wait b.yaml')).stdout.trim()
+  const rerun = (await project.sh(`roost rerun --detach ${array}_2 --env TAG=b`)).stdout.trim()
+  expect(await project.sh(`roost rerun ${reader}`)).toMatchObject({ status: 0, stdout: 'a\nb\n' })
+  expect(await project.sh(`roost get ${rerun} >&2 && cat 1/out 2/out`)).toMatchObject({ status: 0, stdout: 'a\nb\n' })
+})
+
+test('parallel steps that change one file conflict, until the user merges their versions', async () => {
+  const project = new Project(owner, {
+    'jobs.yaml': pipeline(
+      { name: 'a', run: 'echo a >table' },
+      { name: 'b', run: 'echo b >>table; echo x >same', after: 'a' },
+      { name: 'c', run: 'echo c >>table; echo x >same', after: 'a' },
+      { name: 'd', run: 'cat table', after: ['b', 'c'] },
+    ),
+  })
+  const { status, stdout, stderr } = await project.sh('roost submit --wait jobs.yaml')
+  const [, b, c, d] = stdout.split('\n')
+  expect(status).not.toBe(0)
+  expect(stderr).toMatch(/table was also written by job \w+, which ran in parallel/)
+  expect(stderr).toContain(`jobs ${b} and ${c} wrote different contents to "table" in parallel`)
+  expect((await project.sh('cat table table.roost-*')).stdout).toBe('a\nb\na\nc\n')
+  project.write('table', 'merged\n')
+  expect(await project.sh(`roost rerun ${d}`)).toMatchObject({ status: 0, stdout: 'merged\n' })
+})
+
+test('steps that follow each other may change one file, also if only one branch is repeated', async () => {
+  const project = new Project(owner, {
+    'jobs.yaml': pipeline(
+      { name: 'a', run: 'echo $ROOST_JOB >id; echo a >table' },
+      { name: 'b', run: 'echo b >>table', after: 'a' },
+      { name: 'c', run: 'echo c >other', after: 'a' },
+      { name: 'd', run: 'cat id table other', after: ['b', 'c'] },
+    ),
+  })
+  const [a, b, , d] = (await project.sh('roost submit jobs.yaml && roost wait @last')).stdout.split('\n')
+  const again = (await project.sh(`roost rerun --detach ${a}`)).stdout
+  const outcome = await project.sh(`roost rerun --detach ${b} >&2 && roost rerun ${d}`)
+  expect(outcome, outcome.stderr).toMatchObject({ status: 0, stdout: `${again}a\nb\nc\n` })
 })
 
 test('a job that ran out of time names the command that continues it, again and again', async () => {

@@ -51,7 +51,7 @@ function file(name: string, text: string, fields: Partial<FileEntry> = {}): Resu
 /** Downloads the results of an array's elements. The stream arrives byte by byte, so that every frame is split. */
 async function fetch(
   elements: readonly Result[][],
-  { id = 'a', after = [] as string[], hasExited = true, to = root } = {},
+  { id = 'a', after = [] as string[], hasExited = true, to = root, pipeline = undefined as string[] | undefined } = {},
   attempt = 1,
 ): Promise<Download> {
   const units = elements.map((_, element) => ({
@@ -89,6 +89,7 @@ async function fetch(
   const merge = new Merge(journal, job, entries, {
     to,
     suffix: '.job',
+    parallel: pipeline && { pipeline: pipeline.map(idOf) },
     suffixOf: (old) => `.roost-${old[0]}`,
     isIgnored,
   })
@@ -146,6 +147,15 @@ test("replaces an earlier job's result only if the job started from it and it wa
   await fetch([[file('one', 'b'), file('two', 'b')]], { id: 'b', after: ['a'] })
   await fetch([[file('one', 'c')]], { id: 'c' })
   expect(treeOf(root)).toEqual({ one: 'c', 'one.roost-b': 'b', two: 'mine', 'two.job': 'b' })
+})
+
+test.each([
+  ['was written after the submission', 1e12, [], { table: 'b', 'table.job': 'c' }],
+  ['is from the same pipeline', 1, ['b', 'c'], { table: 'b', 'table.job': 'c' }],
+  ['is from an earlier run', 1, ['c'], { table: 'c', 'table.roost-b': 'b' }],
+])('keeps both versions if an unseen result %s', async (_, mtimeMs, pipeline, tree) => {
+  for (const id of ['b', 'c']) await fetch([[file('table', id, { mtimeMs })]], { id, pipeline })
+  expect(treeOf(root)).toEqual(tree)
 })
 
 test('keeps an earlier result if the job started from an older version of it', async () => {

@@ -1,0 +1,54 @@
+import type { CommandContext } from '../../overlay/contract/index.ts'
+import { readHistory, writeHistory } from './history.ts'
+
+/**
+ * Links the runs of a job in this machine's history. `ID.rerun` names the next run, in the order of submission. A partial
+ * run repeats only some elements of an array, and its `ID.completes` names the run that supplies the others.
+ */
+
+type State = Pick<CommandContext, 'stateDir'>
+
+/** The job or whole array that a new job repeats. */
+export interface Repetition {
+  readonly id: string
+  readonly isPartial: boolean
+}
+
+export function recordRerun(context: State, id: string, repeated: Repetition): void {
+  if (repeated.isPartial)
+    writeHistory(context, `${id}.completes`, partialRerunsOf(context, repeated.id).at(-1) ?? repeated.id)
+  writeHistory(context, `${latestRunOf(context, repeated.id)}.rerun`, id)
+}
+
+/** Returns the id of the job's latest rerun from this machine, or its own if it has none. */
+export function latestRunOf(context: State, id: string): string {
+  return rerunsOf(context, id).at(-1) ?? id
+}
+
+/** Lists all later runs of a job, oldest first. */
+export function rerunsOf(context: State, id: string): string[] {
+  return follow(context, id, 'rerun')
+}
+
+/** Lists the runs that supply the elements which a partial run lacks, oldest first. */
+export function runsCompletedBy(context: State, id: string): string[] {
+  return follow(context, id, 'completes').toReversed()
+}
+
+/** Lists the later runs that replace some of a run's elements, oldest first. */
+export function partialRerunsOf(context: State, id: string): string[] {
+  const runs = [id]
+  for (const rerun of rerunsOf(context, id))
+    if (readHistory(context, `${rerun}.completes`) === runs.at(-1)) runs.push(rerun)
+  return runs.slice(1)
+}
+
+function follow(context: State, id: string, link: 'rerun' | 'completes'): string[] {
+  const ids = new Set([id])
+  // The loop also visits the ids that it adds.
+  for (const known of ids) {
+    const next = readHistory(context, `${known}.${link}`)
+    if (typeof next === 'string') ids.add(next)
+  }
+  return [...ids].slice(1)
+}
