@@ -24,6 +24,8 @@ export type MatchEvent =
 export interface WatchOptions {
   readonly signal: AbortSignalLike
   readonly onEvent: (event: MatchEvent) => void
+  /** Repeats a node's `match` if its addresses or static attributes change. By default `match` and `unmatch` alternate. */
+  readonly reportsUpdates?: boolean
 }
 
 export interface StandingQueryDependencies {
@@ -68,6 +70,8 @@ interface Watched {
   isListed: boolean
   /** Aborting it has the node asked again now. */
   wait: Abort
+  /** The addresses and static attributes at the last `match`, as JSON. Empty unless updates are reported. */
+  reported?: string
 }
 
 export class StandingQuery {
@@ -238,12 +242,14 @@ export class StandingQuery {
   }
 
   #record(node: Watched, reply: LiveReply | undefined): void {
-    const { peer: id, name } = node.descriptor
+    const { peer: id, name, addresses } = node.descriptor
     const wasMatch = node.state === 'match'
     node.state = reply?.type ?? 'down'
     if (reply?.type === 'match') {
-      if (!wasMatch)
-        this.#emit({ type: 'match', id, name, attributes: mergeAttributes(reply.attributes, reply.dynamic) })
+      const details = this.#options.reportsUpdates ? JSON.stringify([addresses, reply.attributes]) : ''
+      const isNews = !wasMatch || details !== node.reported
+      node.reported = details
+      if (isNews) this.#emit({ type: 'match', id, name, attributes: mergeAttributes(reply.attributes, reply.dynamic) })
     } else if (wasMatch) this.#emit({ type: 'unmatch', id, name, reason: reply ? 'changed' : 'down' })
   }
 

@@ -121,7 +121,7 @@ class ResourceService implements ResourceDiscovery, Startable {
       yield* iterate<WatchEvent>([node.stopped, options.signal], async (emit, signal) => {
         await node.waitUntilSettled(Infinity, signal)
         const onEvent = (event: MatchEvent): void => emit('id' in event ? event.id : '', describeEvent(node, event))
-        await node.discovery.watchQuery?.(where, { signal, onEvent })
+        await node.discovery.watchQuery?.(where, { signal, onEvent, reportsUpdates: true })
       })
     } catch (error) {
       if (!node.stopped.aborted) throw error

@@ -64,7 +64,10 @@ export interface ResourceDiscovery {
   update(changes: Readonly<Record<string, AttributeValue | undefined>>): void
   /** Yields the nodes that confirm a ClassAd expression, including this one. Leaving the loop ends the search. */
   find(where: string, options?: FindOptions): AsyncGenerator<ResourcePeer, void>
-  /** Yields the current matches, then `synced`, then each change, until the loop is left or the node stops. */
+  /**
+   * Yields the current matches, then `synced`, then each change, until the loop is left or the node stops. A
+   * `match` is repeated if the peer's addresses or static attributes change.
+   */
   watch(where: string, options?: AbortOptions): AsyncGenerator<WatchEvent, void>
   /** Returns up to `count` random other nodes from the local view, without asking them. Default: the whole view. */
   sample(count?: number): Promise<ResourcePeer[]>

@@ -6,7 +6,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { expect, onTestFinished, test } from 'vitest'
-import { resourceDiscovery, type ResourceDiscoveryInit } from '../../../../node/net/library/index.ts'
+import { resourceDiscovery, type ResourceDiscoveryInit, type WatchEvent } from '../../../../node/net/library/index.ts'
 
 const POLL = { timeout: 180_000, interval: 500 }
 
@@ -59,6 +59,29 @@ test('a restarted bootstrap node is found again, and is not complete until then'
   expect(await search(again)).toEqual({ count: 1, complete: false })
   isOpen = true
   await expectToFind(await start({ bootstrap }), 4)
+})
+
+test('a watch follows a matching peer that changes its attributes, or restarts at once on another port', async () => {
+  const watcher = await start()
+  const bootstrap = watcher.getMultiaddrs()
+  const privateKey = await generateKeyPair('Ed25519')
+  let last: WatchEvent | undefined
+  const watching = (async () => {
+    for await (const event of watcher.services.resources.watch('Gpus >= 1')) if (event.type !== 'synced') last = event
+  })()
+  const expectMatch = (node: Node, Gpus: number): Promise<void> =>
+    expect
+      .poll(() => last?.type === 'match' && [last.attributes['Gpus'], String(last.multiaddrs[0]).split('/')[4]], POLL)
+      .toEqual([Gpus, String(node.getMultiaddrs()[0]).split('/')[4]])
+
+  const first = await start({ attributes: { Gpus: 1 }, bootstrap }, { privateKey })
+  await expectMatch(first, 1)
+  first.services.resources.update({ Gpus: 2 })
+  await expectMatch(first, 2)
+  await first.stop()
+  await expectMatch(await start({ attributes: { Gpus: 2 }, bootstrap }, { privateKey }), 2)
+  await watcher.stop()
+  await watching
 })
 
 test('neither half of a partition calls its answers complete, and both do after it has healed', async () => {
