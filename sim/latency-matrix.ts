@@ -9,6 +9,7 @@ export interface LatencyMatrix {
   readonly model: Latency
   /** Identifies the delays, whatever the file is called. */
   readonly name: string
+  readonly siteCount: number
   readonly warnings: readonly string[]
 }
 
@@ -71,6 +72,7 @@ export function readLatencyMatrix(text: string): LatencyMatrix {
   return {
     model: { bind: () => (from: number, to: number) => delaysMs[(from % length) * length + (to % length)]! },
     name: `with checksum ${createHash('sha256').update(delaysMs).digest('hex').slice(0, 12)}`,
+    siteCount: length,
     warnings: guessedCount > 0 ? [gaps] : [],
   }
 }

@@ -12,9 +12,9 @@ import type { Scenario, SettingName, Settings } from './scenario/index.ts'
 import { checkedScenario } from './scenario/custom.ts'
 import { LAB_SHAPE_NAMES, LAB_SHAPES, type LabShape } from './scenario/lab/shapes.ts'
 import { readReuse } from './scenario/reuse/reuse.ts'
-import { attributeWarnings } from './scenario/warnings.ts'
+import { attributeWarnings, sizeWarnings } from './scenario/warnings.ts'
 import { parseShare } from './share.ts'
-import { syntheticWorkload, readWorkload } from './workload/index.ts'
+import { readingWarnings, readWorkload, syntheticWorkload } from './workload/index.ts'
 
 /** The scenario flags of `roost sim run`, with their help texts. */
 export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; readonly help: string }>> = {
@@ -77,7 +77,7 @@ export type GivenSettings = Readonly<Partial<Record<SettingName, string>>>
 export interface ReadSettings {
   readonly settings: Settings
   readonly network: NetworkOptions
-  /** Input that is valid, but probably mistaken. */
+  /** Input that is probably mistaken, or that was left out or changed. */
   readonly warnings: readonly string[]
 }
 
@@ -102,8 +102,9 @@ export function readSettings(
   }
   const cycles = read('cycles', (text) => readCount('--cycles', text, { min: 1, max: CYCLE_COUNT_MAX }))
   const population = read('population', (text) => readPopulation(text, seed))
-  const traceWarnings: string[] = []
-  const churn = read('churn', (text) => readChurn(text, (warning) => traceWarnings.push(warning)))
+  const fileWarnings: string[] = []
+  const warn = (warning: string): void => void fileWarnings.push(warning)
+  const churn = read('churn', (text) => readChurn(text, warn))
   const speedup = read('speedup', (text) => readCount('--speedup', text, { min: 1, max: SPEEDUP_MAX }))
   const settings = {
     cycles,
@@ -117,7 +118,10 @@ export function readSettings(
         for (const name of GENERATED_QUERY_SETTINGS)
           if (given[name] !== undefined)
             throw usage(`--${name} applies only to generated queries, but --queries names a file`)
-        const queries = readQueries(readInput('--queries', text), text, want)
+        const queries = readQueries(readInput('--queries', text), text, want, {
+          warn,
+          nonTextNames: population?.nonTextNames,
+        })
         return Array.from({ length: Math.ceil(FILE_QUERY_COUNT / queries.length) }, () => queries).flat()
       }
       return generateQueries({
@@ -135,11 +139,14 @@ export function readSettings(
     }),
     lookups: read('lookups', (text) => readCount('--lookups', text, { min: 1, max: QUERY_COUNT_MAX })),
     attackers: read('attackers', readAttackers),
-    workload: read('workload', (text) =>
-      isFile(text)
-        ? readWorkload('--workload', text, { countMax: WORKLOAD_COUNT_MAX }).jobs
-        : syntheticWorkload(readCount('--workload', text, { min: 1, max: WORKLOAD_COUNT_MAX }), seed),
-    ),
+    workload: read('workload', (text) => {
+      if (!isFile(text))
+        return syntheticWorkload(readCount('--workload', text, { min: 1, max: WORKLOAD_COUNT_MAX }), seed)
+      const log = readWorkload('--workload', text, { countMax: WORKLOAD_COUNT_MAX })
+      fileWarnings.push(...readingWarnings(log, text))
+      return log.jobs
+    }),
+    workloadFile: read('workload', (text) => (isFile(text) ? text : undefined)),
     runtime: read('runtime', (text) => readDuration('--runtime', text)),
     copies: read('copies', readCopies),
     faults: read('faults', (text) => readShare('--faults', text, { max: FAULTS_SHARE_MAX })),
@@ -171,7 +178,8 @@ export function readSettings(
   const hasQueryFile = settings.queries !== undefined && isFile(textOf('queries')!)
   const warnings = new Set([
     ...(population?.warnings ?? []),
-    ...traceWarnings,
+    ...fileWarnings,
+    ...sizeWarnings(nodesCount, population, matrix?.siteCount),
     ...(matrix?.warnings ?? []),
     ...(hasQueryFile && population ? attributeWarnings(settings.queries!, population) : []),
   ])

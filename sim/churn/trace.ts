@@ -1,4 +1,4 @@
-import { malformed, parseCsv, parseRows } from '../population/index.ts'
+import { malformed, parseCsv, parseRows, refuseTotals } from '../population/index.ts'
 
 /** An interval during which a node is up, in milliseconds since the start of the trace. */
 export interface Session {
@@ -23,7 +23,7 @@ const COLUMNS = {
 /** Numbers from here on are Unix times in a finer unit than seconds, in which this would be the year 5138. */
 const UNIX_MS_MIN = 1e11
 const TRACE_MS_MAX = 100 * 365.25 * 86_400_000
-const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|UTC|[-+]\d\d:?\d\d)?)?$/
+const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|UTC|[-+]\d\d(?::?\d\d)?)?)?$/
 
 /**
  * Parses an availability trace, and returns each node's sessions in time order. Time 0 is `offsetMs` after the earliest
@@ -31,7 +31,7 @@ const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|U
  * sessions of one node.
  */
 export function readTrace(text: string, file: string, offsetMs = 0, warn?: (text: string) => void): Session[][] {
-  const entries = /\.avt$/i.test(file) ? avtEntries(text, file) : tableEntries(text, file)
+  const entries = /\.avt$/i.test(file) ? avtEntries(text, file) : tableEntries(text, file, warn)
   const all = entries.map(({ line, node, start, end }) => {
     if (node === '') throw malformed(file, line, 'the node has no name')
     const [startMs, endMs] = [readTimeMs(start, file, line), end === '' ? Infinity : readTimeMs(end, file, line)]
@@ -46,6 +46,8 @@ export function readTrace(text: string, file: string, offsetMs = 0, warn?: (text
     )
   // A prober records a node that answered only once as a session without length.
   const lasting = all.filter(({ startMs, endMs }) => endMs > startMs)
+  if (lasting.length < all.length)
+    warn?.(`${file}: left out ${all.length - lasting.length} of ${all.length} sessions, which end when they start.`)
   const zeroMs = offsetMs + lasting.reduce((first, { startMs }) => Math.min(first, startMs), Infinity)
   const nodes = [...Map.groupBy(lasting, ({ node }) => node)].map(([node, sessions]) => {
     const shifted: Session[] = []
@@ -85,8 +87,8 @@ function findLookalike(entries: readonly Entry[]): string | undefined {
 }
 
 /** Reads a table with a row per session. Rows whose `event_type` is 0 describe downtime, and are skipped. */
-function tableEntries(text: string, file: string): Entry[] {
-  const { header, headerLine, rows } = parseCsv(normalizeTable(text), file)
+function tableEntries(text: string, file: string, warn?: (text: string) => void): Entry[] {
+  const { header, headerLine, rows, warnings } = parseCsv(normalizeTable(text), file)
   const names = header.map((name) => name.toLowerCase().replaceAll(/[ -]/g, '_'))
   const places = Object.entries(COLUMNS).map(([name, pattern]) => {
     const place = names.includes(name) ? names.indexOf(name) : names.findIndex((one) => pattern.test(one))
@@ -99,8 +101,13 @@ function tableEntries(text: string, file: string): Entry[] {
     return place
   })
   const type = names.indexOf('event_type')
-  return rows
-    .filter(({ cells }) => cells.some(Boolean) && cells[type] !== '0')
+  const ignored = header.filter((_, place) => place !== type && !places.includes(place))
+  for (const warning of warnings) warn?.(warning)
+  if (ignored.length > 0) warn?.(`${file}: these columns were ignored: ${ignored.join(', ')}.`)
+  const filled = rows.filter(({ cells }) => cells.some(Boolean))
+  refuseTotals(filled, file)
+  return filled
+    .filter(({ cells }) => cells[type] !== '0')
     .map(({ line, cells }) => {
       if (type >= 0 && cells[type] !== '1')
         throw malformed(file, line, `the event_type "${cells[type]}" is neither 1 (up) nor 0 (down)`)
@@ -140,7 +147,9 @@ function readTimeMs(cell: string, file: string, line: number): number {
     return time
   }
   const [, day, clock = '00:00', zone = 'Z'] = ISO_TIME.exec(cell) ?? []
-  const timeMs = day ? Date.parse(`${day}T${clock}${zone.replace('UTC', 'Z')}`) : Number.NaN
+  const timeMs = day
+    ? Date.parse(`${day}T${clock}${zone.replace('UTC', 'Z').replace(/^[-+]\d\d$/, '$&:00')}`)
+    : Number.NaN
   if (Number.isNaN(timeMs))
     throw malformed(
       file,

@@ -422,9 +422,9 @@ export class JobNodes implements JobsGrid {
   }
 }
 
-/** Returns a well-formed key id for a user. Base58 has no `0`. */
+/** Returns a well-formed key id for a user. Base58 has no `0`, and no `-` for the unknown user, -1. */
 export function userId(user: number): string {
-  return `12D3KooW${String(user).replaceAll('0', 'z').padStart(44, 'u')}`
+  return `12D3KooW${String(user).replaceAll('0', 'z').replace('-', 'x').padStart(44, 'u')}`
 }
 
 /** The disk key that marks a node's jobs as moved to its job log group. */

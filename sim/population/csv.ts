@@ -7,6 +7,8 @@ export interface CsvTable {
   readonly header: readonly string[]
   readonly headerLine: number
   readonly rows: readonly CsvRow[]
+  /** Describes what was left out. */
+  readonly warnings: readonly string[]
 }
 
 /** The maximum number of rows in a CSV file, enough to list a million machines. */
@@ -21,8 +23,9 @@ interface Source {
 }
 
 /**
- * Parses CSV with a header (RFC 4180). Also accepts semicolons, tabs, bare LF, a title row and Excel's `sep=`
- * line. Throws `USAGE` with file and line for a missing header, a duplicate column, a wrong number of cells, a decimal
+ * Parses CSV with a header (RFC 4180). Also accepts semicolons, tabs, bare LF, a title row, Excel's `sep=`
+ * line and the unnamed index column of pandas and R.
+ * Throws `USAGE` with file and line for a missing header, a duplicate column, a wrong number of cells, a decimal
  * comma, an unterminated quote or a table without rows.
  */
 export function parseCsv(text: string, file: string): CsvTable {
@@ -33,8 +36,10 @@ export function parseCsv(text: string, file: string): CsvTable {
   const records = withoutTrailingSeparator(splitRecords(table, { file, separator }))
   const header = takeHeader(records, file)
   if (header === undefined) throw malformed(file, 1, 'the file is empty; its first line must name the columns')
+  const hasIndex = header.cells[0] === '' && records.every(({ cells }) => /^\d*$/.test(cells[0] ?? ''))
+  const skipCount = hasIndex ? 1 : 0
   for (const [index, name] of header.cells.entries()) {
-    if (name.trim() === '') throw malformed(file, header.line, `column ${index + 1} has no name`)
+    if (index >= skipCount && name.trim() === '') throw malformed(file, header.line, `column ${index + 1} has no name`)
     if (header.cells.indexOf(name) !== index) throw malformed(file, header.line, `duplicate column "${name}"`)
   }
   for (const { line, cells } of records)
@@ -42,7 +47,12 @@ export function parseCsv(text: string, file: string): CsvTable {
       throw malformed(file, line, `expected ${header.cells.length} cells, found ${cells.length}`)
   if (separator !== ',') refuseDecimalCommas(records, file)
   if (records.length === 0) throw malformed(file, header.line, 'there are no rows below the header')
-  return { header: header.cells.map((name) => name.trim()), headerLine: header.line, rows: records }
+  return {
+    header: header.cells.slice(skipCount).map((name) => name.trim()),
+    headerLine: header.line,
+    rows: hasIndex ? records.map(({ line, cells }) => ({ line, cells: cells.slice(1) })) : records,
+    warnings: hasIndex ? [`${file}: the first column has no name, and was ignored as row numbers.`] : [],
+  }
 }
 
 /**
@@ -97,6 +107,13 @@ function refuseDecimalCommas(rows: readonly CsvRow[], file: string): void {
     const number = cells.find((cell) => /^[-+]?\d+,\d+(e[-+]?\d+)?$/i.test(cell))
     if (number) throw malformed(file, line, `"${number}" has a comma; use a decimal point and no thousands separators`)
   }
+}
+
+/** Throws `USAGE` if the last of several rows is a spreadsheet's row of totals. */
+export function refuseTotals(rows: readonly CsvRow[], file: string): void {
+  const last = rows.at(-1)
+  if (last && rows.length > 1 && /^((grand )?totals?|sum):?$/i.test(last.cells.find(Boolean) ?? ''))
+    throw malformed(file, last.line, 'this looks like a row of totals; remove it')
 }
 
 /** Creates the error for an invalid line of an input file. */

@@ -1,7 +1,7 @@
 import { checkAttributes, type Attributes, type AttributeValue } from '../../overlay/attributes/index.ts'
 import { asRoostError } from '../../overlay/error/index.ts'
 import { columnOf, readCell, type Column } from './columns.ts'
-import { malformed, parseCsv } from './csv.ts'
+import { malformed, parseCsv, refuseTotals, type CsvRow } from './csv.ts'
 import { drawsFor, normal } from './draw.ts'
 import type { Machine, Population } from './population.ts'
 
@@ -14,13 +14,11 @@ import type { Machine, Population } from './population.ts'
  * An empty cell means that the machine lacks the attribute. Throws `USAGE` with file and line for an invalid table.
  */
 export function machinesPopulation(text: string, file: string, seed: number): Population {
-  const { header, headerLine, rows: allRows } = parseCsv(text, file)
+  const { header, headerLine, rows: allRows, warnings } = parseCsv(text, file)
   // Spreadsheets save an empty row as a line of separators.
   const rows = allRows.filter(({ cells }) => cells.some(Boolean))
   if (rows.length === 0) throw malformed(file, headerLine, 'all rows below the header are empty')
-  const last = rows.at(-1)
-  if (last && rows.length > 1 && /^((grand )?totals?|sum):?$/i.test(last.cells.find(Boolean) ?? ''))
-    throw malformed(file, last.line, 'this looks like a row of totals, not a machine; remove it')
+  refuseTotals(rows, file)
   const columns = header.map((name) => {
     const column = columnOf(name)
     if (column === undefined) throw malformed(file, headerLine, `"${name}" cannot be used as an attribute`)
@@ -36,12 +34,17 @@ export function machinesPopulation(text: string, file: string, seed: number): Po
   return {
     source: file,
     attributeNames: columns.map(({ attribute }) => attribute),
-    warnings: columns.flatMap(({ attribute }, at) => {
-      const stray = strayRows(machines.map(({ attributes }) => attributes[attribute])).map((index) => rows[index]!)
-      if (stray[0] === undefined) return []
-      const more = stray.length > 1 ? ` The column has ${stray.length} such cells.` : ''
-      return `${file}, line ${stray[0].line}: "${stray[0].cells[at]}" in the numeric column ${header[at]} is not a number, so it matches no range.${more} Correct it, or leave it empty.`
-    }),
+    nonTextNames: columns
+      .map(({ attribute }) => attribute)
+      .filter((name) => machines.some(({ attributes }) => typeof (attributes[name] ?? '') !== 'string')),
+    rowCount: machines.length,
+    warnings: [
+      ...warnings,
+      ...columns.flatMap(({ attribute }, at) => {
+        const column = { name: header[at]!, at, values: machines.map(({ attributes }) => attributes[attribute]) }
+        return [...strayWarning(column, rows), ...mergeWarning(column, rows)].map((text) => `${file}, ${text}`)
+      }),
+    ],
     machine(index) {
       if (index < machines.length) return machines[index]!
       const rng = drawsFor(seed, 'machine', index)
@@ -69,6 +72,36 @@ const NOISE_DEVIATION = 0.02
 /** A column with more distinct numbers than this is treated as continuous. */
 const CATALOGUE_COUNT_MAX = 50
 const NAME_CHARS_MAX = 64
+
+/** A column's position, and the value that each row has in it. */
+interface ReadColumn {
+  readonly name: string
+  readonly at: number
+  readonly values: readonly (AttributeValue | undefined)[]
+}
+
+function strayWarning({ name, at, values }: ReadColumn, rows: readonly CsvRow[]): string[] {
+  const stray = strayRows(values).map((index) => rows[index]!)
+  if (stray[0] === undefined) return []
+  const more = stray.length > 1 ? ` The column has ${stray.length} such cells.` : ''
+  return [
+    `line ${stray[0].line}: "${stray[0].cells[at]}" in the numeric column ${name} is not a number, so it matches no range.${more} Correct it, or leave it empty.`,
+  ]
+}
+
+/** Describes the first two cells that differ as text but are one number, such as the versions 1.1 and 1.10. */
+function mergeWarning({ name, at, values }: ReadColumn, rows: readonly CsvRow[]): string[] {
+  const spellings = new Map<number, string>()
+  for (const [index, { line, cells }] of rows.entries()) {
+    const value = values[index]
+    if (typeof value !== 'number') continue
+    const earlier = spellings.get(value) ?? cells[at]!
+    if (earlier !== cells[at])
+      return [`line ${line}: "${cells[at]}" and "${earlier}" in the column ${name} were read as the same number.`]
+    spellings.set(value, earlier)
+  }
+  return []
+}
 
 /** Returns the positions of the text in a column that has at least as many numbers as distinct texts. */
 function strayRows(values: readonly (AttributeValue | undefined)[]): number[] {

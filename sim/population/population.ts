@@ -12,7 +12,11 @@ export interface Population {
   readonly source: string
   /** The attributes that the machines may have, spelled as in descriptors. */
   readonly attributeNames: readonly string[]
-  /** The cells of its file that are probably mistakes. */
+  /** The attributes for which its file has cells that were read as numbers or booleans. */
+  readonly nonTextNames?: readonly string[]
+  /** The number of machines in its file. */
+  readonly rowCount?: number
+  /** The parts of its file that are probably mistakes, or that were left out or changed. */
   readonly warnings?: readonly string[]
   machine(index: number): Machine
 }

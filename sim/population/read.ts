@@ -21,9 +21,10 @@ export function readPopulation(text: string, seed: number): Population {
 
 /** Reads the text file that a flag names. Throws `USAGE` if it is unreadable or exceeds `INPUT_CHARS_MAX`. */
 export function readInput(flag: string, file: string): string {
+  let bytes: Buffer
   let text: string
   try {
-    const bytes = readFileSync(file)
+    bytes = readFileSync(file)
     // Spreadsheets save "Unicode text" as UTF-16 with a byte order mark.
     text = bytes[0] === 0xff && bytes[1] === 0xfe ? bytes.toString('utf16le', 2) : bytes.toString('utf8')
   } catch (cause) {
@@ -31,9 +32,16 @@ export function readInput(flag: string, file: string): string {
     const what = code === 'ENOENT' ? 'cannot find file' : `cannot read (${code})`
     throw new RoostError('USAGE', `${flag}: ${what} ${file}`, { cause, file })
   }
+  refuseCompressed(flag, file, bytes)
   if (text.length > INPUT_CHARS_MAX)
     throw new RoostError('USAGE', `${flag}: ${file} has more than ${INPUT_CHARS_MAX} characters`, { file })
   return text
+}
+
+/** Throws `USAGE` if the first bytes of a file are those of gzip, in which archives publish logs and traces. */
+export function refuseCompressed(flag: string, file: string, bytes: Uint8Array): void {
+  if (bytes[0] === 0x1f && bytes[1] === 0x8b)
+    throw new RoostError('USAGE', `${flag}: ${file} is compressed`, { file, hint: 'unpack it with `gunzip`' })
 }
 
 /** The size limit for an input file, enough for an inventory of a million machines. */

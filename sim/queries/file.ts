@@ -9,11 +9,29 @@ import { translatePredicate } from './translate.ts'
 /** The limit on queries in one file. */
 const QUERY_COUNT_MAX = 10_000
 
+export interface QueryFileOptions {
+  readonly warn?: (text: string) => void
+  /** The attributes that are numbers or booleans on some machines. */
+  readonly nonTextNames?: readonly string[] | undefined
+}
+
 /**
  * Parses queries from JSON Lines. Each object has either `where` (as for `roost find`) or `predicate` (SQL), and may
- * override `want` with a number or `"all"`. Other fields are ignored. Throws `USAGE` with file and line.
+ * override `want` with a number or `"all"`. Other fields get a warning. Throws `USAGE` with file and line.
  */
-export function readQueries(text: string, file: string, want: number): SimulatedQuery[] {
+export function readQueries(
+  text: string,
+  file: string,
+  want: number,
+  { warn, nonTextNames = [] }: QueryFileOptions = {},
+): SimulatedQuery[] {
+  const ignored = new Set<string>()
+  const onLike = (attribute: string): void => {
+    if (nonTextNames.some((name) => name.toLowerCase() === attribute.toLowerCase()))
+      warn?.(
+        `${file}: LIKE and NOT LIKE skip the machines whose ${attribute} was read as a number or a boolean. Use = or IN.`,
+      )
+  }
   const queries: SimulatedQuery[] = []
   for (const [index, line] of text
     .replace(/^\uFEFF/, '')
@@ -22,13 +40,16 @@ export function readQueries(text: string, file: string, want: number): Simulated
     if (line.trim() === '') continue
     if (queries.length === QUERY_COUNT_MAX) throw malformed(file, index + 1, `more than ${QUERY_COUNT_MAX} queries`)
     try {
-      queries.push(readLine(line, want))
+      const { query, otherFields } = readLine(line, want, onLike)
+      queries.push(query)
+      for (const name of otherFields) ignored.add(name)
     } catch (thrown) {
       const { message, hint, data } = asRoostError(thrown)
       throw malformed(file, index + 1, data?.['suggestion'] ? `${message}; ${hint}` : message)
     }
   }
   if (queries.length === 0) throw malformed(file, 1, 'the file contains no query')
+  if (ignored.size > 0) warn?.(`${file}: these fields were ignored: ${[...ignored].join(', ')}.`)
   return queries
 }
 
@@ -38,7 +59,11 @@ export function queryOf(where: string, count: number): SimulatedQuery {
   return { where, count, isMatch: (attributes) => matches(expression, attributes, FIXED_RUNTIME) }
 }
 
-function readLine(line: string, want: number): SimulatedQuery {
+function readLine(
+  line: string,
+  want: number,
+  onLike: (attribute: string) => void,
+): { readonly query: SimulatedQuery; readonly otherFields: readonly string[] } {
   let value: unknown
   try {
     value = JSON.parse(line)
@@ -47,12 +72,13 @@ function readLine(line: string, want: number): SimulatedQuery {
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw new RoostError('USAGE', 'each line must be one object, such as {"where": "Cores >= 8"}')
-  const { where, predicate, want: own } = value as Readonly<Record<string, unknown>>
+  const { where, predicate, want: own, ...others } = value as Readonly<Record<string, unknown>>
   if ((where === undefined) === (predicate === undefined))
     throw new RoostError('USAGE', 'a query needs exactly one of `where` and `predicate`')
   const text = where ?? predicate
   if (typeof text !== 'string') throw new RoostError('USAGE', 'a query must be a string')
-  return queryOf(where === undefined ? translatePredicate(text) : text, own === undefined ? want : readWant(own))
+  const expression = where === undefined ? translatePredicate(text, onLike) : text
+  return { query: queryOf(expression, own === undefined ? want : readWant(own)), otherFields: Object.keys(others) }
 }
 
 /** Parses the number of nodes that a query asks for: an integer or `all`. */

@@ -68,6 +68,8 @@ export interface Settings {
   readonly lookups?: number
   readonly attackers?: { readonly share: number; readonly attack: AttackName }
   readonly workload?: readonly WorkloadJob[]
+  /** The log that `workload` was read from, unless its jobs are generated. */
+  readonly workloadFile?: string
   /** The run time of each job, in milliseconds. */
   readonly runtime?: number
   readonly copies?: number

@@ -34,6 +34,19 @@ export function attributeWarnings(queries: readonly SimulatedQuery[], population
     .map((unknown) => `--queries: ${unknownNameText(unknown, `no machine of ${population.source}`)}`)
 }
 
+/** Reports an inventory or a latency matrix whose size does not fit the grid's. */
+export function sizeWarnings(nodesCount: number, population: Population | undefined, siteCount = 0): string[] {
+  const { source, rowCount = nodesCount } = population ?? {}
+  return [
+    rowCount > nodesCount &&
+      `${source}: the grid starts with only the first ${nodesCount} of ${rowCount} machines. Use more --nodes.`,
+    rowCount < nodesCount &&
+      `${source} lists only ${rowCount} of ${nodesCount} machines. The others are random copies, with noise on continuous columns.`,
+    siteCount > nodesCount &&
+      `--latency: the grid starts on only the first ${nodesCount} of ${siteCount} sites. Use more --nodes.`,
+  ].filter((warning) => warning !== false)
+}
+
 /** Returns the warnings that follow from a run's results alone. */
 export function resultWarnings(sections: Sections, { faults, cycles = Infinity }: Settings): string[] {
   const { jobs, files, replica, partition, swizzle, overlay, smoke } = sections

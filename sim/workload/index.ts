@@ -1,6 +1,6 @@
 export { POLICIES, scheduleCentrally, type Policy, type Scheduled } from './central.ts'
-export { fitWorkload } from './fit.ts'
+export { fitWarnings, fitWorkload } from './fit.ts'
 export { boundedSlowdown, jain, measureSchedule, type ScheduleMetrics } from './metrics.ts'
 export { syntheticWorkload } from './synthetic.ts'
 export { readSwf } from './swf.ts'
-export { offeredLoad, readWorkload, workloadOf, type Workload, type WorkloadJob } from './workload.ts'
+export { offeredLoad, readingWarnings, readWorkload, workloadOf, type Workload, type WorkloadJob } from './workload.ts'

@@ -30,6 +30,7 @@ export interface SwfRecord {
   readonly after: readonly number[]
   /** The time between the end of the dependencies and the submission. */
   readonly thinkS?: number
+  readonly hasExtraFields?: true
 }
 
 /** The metadata in the comments at the top of a log. */
@@ -106,7 +107,7 @@ function recordOf(text: string, file: string, line: number): SwfRecord {
   const cells = text.split(/\s+/)
   if (cells.length < COLUMNS.length)
     throw malformed(file, line, `${cells.length} fields; a job in Standard Workload Format has ${COLUMNS.length}`)
-  const values: Record<string, unknown> = { line }
+  const values: Record<string, unknown> = { line, ...(cells.length > COLUMNS.length && { hasExtraFields: true }) }
   for (const [place, { name, isInteger, words }] of COLUMNS.entries()) {
     if (place === AFTER_PLACE) continue
     const value = Number(cells[place]!)

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readSync } from 'node:fs'
 import { StringDecoder } from 'node:string_decoder'
 import { RoostError } from '../../overlay/error/index.ts'
-import { malformed } from '../population/index.ts'
+import { malformed, refuseCompressed } from '../population/index.ts'
 import { readSwf, type SwfHeader, type SwfRecord } from './swf.ts'
 
 const CHUNK_BYTES = 64 * 1024
@@ -40,6 +40,10 @@ export interface Workload {
   }
   /** The number of jobs whose logged run time was truncated to their limit. */
   readonly cutCount: number
+  /** The number of jobs with fields after the format's 18, which are ignored. */
+  readonly overlongCount: number
+  /** The line of the first job that was not read, if `countMax` was reached before the end. */
+  readonly unreadLine: number | undefined
 }
 
 export interface WorkloadFilter {
@@ -74,10 +78,17 @@ export function workloadOf(lines: Iterable<string>, file: string, filter: Worklo
   const seen = new Set<number>()
   const kept = new Map<number, WorkloadJob>()
   let cutCount = 0
+  let overlongCount = 0
+  let unreadLine: number | undefined
   for (const record of records) {
+    if (kept.size === filter.countMax) {
+      unreadLine = record.line
+      break
+    }
     if (seen.has(record.job)) throw malformed(file, record.line, `duplicate job number ${record.job}`)
     if (seen.size === JOBS_COUNT_MAX) throw malformed(file, record.line, `more than ${JOBS_COUNT_MAX} jobs`)
     seen.add(record.job)
+    if (record.hasExtraFields) overlongCount++
     const cores = coresOf(record)
     if (record.runS === undefined || cores === undefined) omitted.neverRan++
     else if (cores > coresMax) omitted.tooWide++
@@ -86,12 +97,37 @@ export function workloadOf(lines: Iterable<string>, file: string, filter: Worklo
       if (record.runS > limitOf(record)) cutCount++
       kept.set(record.job, jobOf(record, cores, record.runS, kept))
     }
-    if (kept.size === filter.countMax) break
   }
   if (kept.size === 0) throw malformed(file, 1, 'the file has no job that ran and matches the filter')
   const jobs = inTime([...kept.values()], loadFactor)
   const widest = jobs.reduce((most, { cores }) => Math.max(most, cores), 1)
-  return { header, jobs, cores: filter.coresMax ?? header.processorsMax ?? widest, omitted, cutCount }
+  return {
+    header,
+    jobs,
+    cores: filter.coresMax ?? header.processorsMax ?? widest,
+    omitted,
+    cutCount,
+    overlongCount,
+    unreadLine,
+  }
+}
+
+/** Describes the jobs that reading a log left out or changed. */
+export function readingWarnings(
+  { jobs, header, omitted, cutCount, overlongCount, unreadLine }: Workload,
+  file: string,
+): string[] {
+  const { neverRan, tooWide, unwanted } = omitted
+  const readCount = jobs.length + neverRan + tooWide + unwanted
+  return [
+    unreadLine !== undefined &&
+      `${file}: only the first ${jobs.length} usable jobs were read. Those from line ${unreadLine} on were left out.`,
+    neverRan > 0 && `${file}: left out ${neverRan} of ${readCount} jobs, which have no run time or no processors.`,
+    tooWide > 0 &&
+      `${file}: left out ${tooWide} of ${readCount} jobs, which are wider than its MaxProcs of ${header.processorsMax}.`,
+    overlongCount > 0 && `${file}: ignored the fields after the 18th in ${overlongCount} of ${readCount} jobs.`,
+    cutCount > 0 && `${file}: cut the run time of ${cutCount} of ${jobs.length} jobs to their requested time.`,
+  ].filter((warning) => warning !== false)
 }
 
 /** Returns the share of the cores that the jobs would keep busy in the long run. Above 1 the queue grows. */
@@ -151,6 +187,7 @@ function* readLines(flag: string, file: string): Generator<string> {
     let line = 1
     for (;;) {
       const bytesCount = attempt(flag, file, () => readSync(handle, chunk))
+      if (line === 1 && rest === '') refuseCompressed(flag, file, chunk)
       const isLast = bytesCount === 0
       const pieces = (rest + (isLast ? decoder.end() : decoder.write(chunk.subarray(0, bytesCount)))).split('\n')
       rest = isLast ? '' : pieces.pop()!
@@ -167,6 +204,8 @@ function* readLines(flag: string, file: string): Generator<string> {
 }
 
 function check(piece: string, file: string, line: number): void {
+  if (piece.trim().includes('\r'))
+    throw malformed(file, line, 'the file has CR line endings; convert it with `mac2unix`')
   if (piece.length > LINE_CHARS_MAX) throw malformed(file, line, `more than ${LINE_CHARS_MAX} characters`)
 }
 

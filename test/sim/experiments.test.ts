@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { afterAll, describe, expect, test } from 'vitest'
 import { seededRng } from '../../overlay/env/index.ts'
 import {
@@ -15,6 +16,7 @@ import {
 import type { LatencyModel } from '../../sim/engine/latency.ts'
 import { readLatencyMatrix } from '../../sim/latency-matrix.ts'
 import { SCENARIOS } from '../../sim/scenario/index.ts'
+import { readSettings } from '../../sim/settings.ts'
 import { simulate, type SimulateOptions } from '../../sim/simulate.ts'
 import { pointsOf, readAxes } from '../../sim/sweep/index.ts'
 import { SLOW } from '../support/long-test.ts'
@@ -22,7 +24,7 @@ import { SLOW } from '../support/long-test.ts'
 const dir = mkdtempSync(join(tmpdir(), 'roost-experiments-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 
-function fileWith(name: string, text: string): string {
+function fileWith(name: string, text: string | Buffer): string {
   writeFileSync(join(dir, name), text)
   return join(dir, name)
 }
@@ -56,6 +58,69 @@ describe('an empty experiment', () => {
     expect((await simulate('sampling', { nodes: 8, cycles: 2, churn: 'skype06', speedup: 10_000 })).warnings).toEqual(
       [],
     )
+  })
+})
+
+describe('input that is left out or changed', () => {
+  const JOBS = { nodes: 4, cycles: 2, faults: 0, discovery: 'oracle' }
+  /** Writes a log of two jobs, and sets the second one's fields by number, counting from 1. */
+  function logWith(fields: Readonly<Record<number, number | string>>): string {
+    const cells = [2, 10, 0, 30, 1, 1, 1, 1, 60, 0, 1, 1, 1, 1, 1, 1, -1, 0].map((cell, at) => fields[at + 1] ?? cell)
+    return fileWith('log.swf', `; MaxProcs: 512\n1 0 0 30 1 -1 -1 1 60 -1 1 1 -1 -1 -1 -1 -1 -1\n${cells.join(' ')}\n`)
+  }
+
+  test.each(Array.from({ length: 16 }, (_, at) => at + 3))('a log runs with -1 in field %i', SLOW, async (field) => {
+    const { sections } = await simulate('jobs', { ...JOBS, workload: logWith({ [field]: -1 }) })
+    expect(sections['jobs']).toMatchObject({ ran: field === 4 ? 1 : 2 })
+  })
+
+  test.each([
+    [{}, 'submit times were multiplied by 1, and run times and limits by 0.0833'],
+    [{}, 'Demand is only'],
+    [{ 4: -1 }, 'left out 1 of 2 jobs, which have no run time'],
+    [{ 8: 513 }, 'left out 1 of 2 jobs, which are wider'],
+    [{ 4: 61 }, 'cut the run time of 1 of 2 jobs'],
+    [{ 4: 0 }, '1 of 2 jobs were then lengthened'],
+    [{ 4: 1, 9: 1 }, '1 of 2 jobs had their limit raised'],
+    [{ 8: 512 }, '1 of 2 jobs were narrowed'],
+    [{ 10: 1_024 }, '1 of 2 jobs request memory'],
+    [{ 17: 1 }, '1 of 2 jobs depend on other jobs'],
+    [{ 18: '0 7' }, 'after the 18th in 1 of 2 jobs'],
+  ])('is reported for a log with %o', SLOW, async (fields, words) => {
+    expect((await simulate('jobs', { ...JOBS, workload: logWith(fields) })).warnings!.join()).toContain(words)
+  })
+
+  test.each([10_000, 10_001])('is reported for a log of %i jobs only if it is cut', (count) => {
+    const lines = Array.from({ length: count }, (_, at) => `${at} ${at} 0 30 1${' -1'.repeat(13)}\n`)
+    const given = { workload: fileWith('long.swf', lines.join('')) }
+    const { warnings } = readSettings(SCENARIOS.get('jobs')!, given, { seed: 1, nodesCount: 4 })
+    expect(warnings).toEqual(count > 10_000 ? [expect.stringContaining('from line 10001 on')] : [])
+  })
+
+  const racks = fileWith('racks.csv', ',cores,rack\n0,2,1.1\n1,2,1.10\n2,2,2\n')
+  test.each<[SimulateOptions, string]>([
+    [{ population: racks }, 'lists only 3 of 4 machines'],
+    [{ population: racks }, 'ignored as row numbers'],
+    [{ population: racks }, 'line 3: "1.10" and "1.1"'],
+    [{ population: fileWith('five.csv', 'cores\n1\n2\n3\n4\n5\n') }, 'first 4 of 5 machines'],
+    [{ population: racks, queries: fileWith('like.jsonl', `{"predicate": "rack like '1%'"}`) }, 'whose rack was read'],
+    [{ queries: fileWith('wnat.jsonl', '{"where": "true", "wnat": 1}') }, 'fields were ignored: wnat'],
+    [{ latency: fileWith('five.txt', '9 9 9 9 9\n'.repeat(5)) }, 'first 4 of 5 sites'],
+    [{ churn: fileWith('state.csv', 'node,start,end,state\na,0,,down\n') }, 'columns were ignored: state'],
+    [{ churn: fileWith('blip.csv', 'node,start,end\na,0,\nb,1,1\n') }, 'left out 1 of 2 sessions'],
+    [{ churn: fileWith('one.csv', 'node,start,end\na,0,\n') }, 'covers only 1 of 4 nodes'],
+  ])('is reported for %o', async (options, words) => {
+    const queries = fileWith('any.jsonl', '{"where": "true"}')
+    expect((await simulate('churn', { nodes: 4, cycles: 1, queries, ...options })).warnings!.join()).toContain(words)
+  })
+
+  test.each<[SimulateOptions, string]>([
+    [{ workload: fileWith('log.swf.gz', gzipSync('; MaxProcs: 1')) }, 'is compressed'],
+    [{ population: fileWith('m.csv.gz', gzipSync('cores')) }, 'is compressed'],
+    [{ workload: fileWith('cr.swf', `1 0 0 30 1${' -1'.repeat(13)}\r`.repeat(2)) }, 'CR line endings'],
+    [{ churn: fileWith('total.csv', 'node,start,end\na,0,5\nTotal,0,5\n') }, 'row of totals'],
+  ])('is refused for %o', async (options, words) => {
+    await expect(simulate('jobs', { ...JOBS, ...options })).rejects.toThrow(words)
   })
 })
 
@@ -113,6 +178,12 @@ describe('sessions', () => {
       '# node_id\tevent_type\tevent_start_time\tevent_end_time\n1\t1\t100\t160\n1\t0\t160\t190\n2\t1\t130\t190\n',
     ],
     ['aligned.tab', 'node_id  event_start_time   event_stop_time\n  1\t  \t\t100\t \t160\n  2\t  \t\t130\t \t190\n'],
+    ['pandas.csv', ',node,start,end\n0,a,0,60\n1,b,30,90\n'],
+    ['r.csv', '"","node","start","end"\n"1","a",0,60\n"2","b",30,90\n'],
+    [
+      'postgres.csv',
+      'node,start,end\na,2026-03-01 08:00:00+00,2026-03-01 09:01:00+01\nb,2026-03-01 03:00:30-05,2026-03-01 08:01:30+00\n',
+    ],
     ['hosts.avt', '# comment\na 1\t0 60\nb 2\t5 5\t30 90\nc 0\n'],
   ])('are read from %s', (file, text) => {
     expect(readTrace(text, file)).toEqual([[{ startMs: 0, endMs: 60_000 }], [{ startMs: 30_000, endMs: 90_000 }]])

@@ -44,6 +44,11 @@ export const jobSurvival: Scenario = {
 async function playSurvival(context: ScenarioContext): Promise<Sections> {
   const { simulation, nodesCount, settings, samples } = context
   const [cycles, runMs, submitted] = [settings.cycles!, settings.runtime!, settings.workload!.length]
+  context.warnIf?.(
+    () =>
+      settings.workloadFile !== undefined &&
+      `${settings.workloadFile}: only the number of jobs was used. Each job takes one core for --runtime.`,
+  )
   const nodes = new JobNodes(simulation)
   const grid = await buildJobGrid(context, nodes)
   for (const [name, check] of Object.entries(ALWAYS))

@@ -5,6 +5,7 @@ import type { Simulation } from '../../engine/index.ts'
 import { ALWAYS, FINALLY, JobNodes, userId, type MachineBugs } from '../../jobs/index.ts'
 import { mean, quantile } from '../../metrics/index.ts'
 import {
+  fitWarnings,
   fitWorkload,
   measureSchedule,
   scheduleCentrally,
@@ -89,12 +90,17 @@ export async function playJobs(context: ScenarioContext, bugs: MachineBugs = {})
   const grid = await buildJobGrid(context, nodes)
   const cores = grid.up.reduce((sum, index) => sum + coresOf(grid, index), 0)
   const gangCoresMax = UNIT_CORES_MAX * grid.up.filter((index) => coresOf(grid, index) >= UNIT_CORES_MAX).length
-  const workload = fitWorkload(settings.workload!, {
+  const fit = {
     durationMs: cycles * CYCLE_MS,
     cores,
     coresMax: Math.max(UNIT_CORES_MAX, Math.min(gangCoresMax, Math.floor(WIDEST_SHARE * cores))),
     load: LOAD,
-  }).map((job) => ({ ...job, cores: unitsOf(job).count * unitsOf(job).cores, after: [] }))
+    file: settings.workloadFile,
+  }
+  const fitted = fitWorkload(settings.workload!, fit)
+  const workload = fitted.map((job) => ({ ...job, cores: gangCoresOf(job), after: [] }))
+  for (const warning of [...fitWarnings(settings.workload!, fit), ...modelWarnings(fitted, fit.file)])
+    context.warnIf?.(() => warning)
   const everyMs = Math.max(1_000, (cycles * CYCLE_MS) / CHECKS_COUNT_MAX)
   for (const [name, check] of Object.entries(ALWAYS)) simulation.invariant(name, () => check(nodes), { everyMs })
 
@@ -238,6 +244,25 @@ function submitNodePicker({ rng }: Simulation, grid: JobGrid, faults: JobFaults)
 function unitsOf(job: Submitted): { readonly count: number; readonly cores: number } {
   const count = Math.ceil(job.cores / UNIT_CORES_MAX)
   return { count, cores: Math.ceil(job.cores / count) }
+}
+
+function gangCoresOf(job: Submitted): number {
+  const { count, cores } = unitsOf(job)
+  return count * cores
+}
+
+/** Describes the requests of a log's jobs that this scenario does not model. */
+function modelWarnings(workload: readonly WorkloadJob[], file: string | undefined): string[] {
+  if (file === undefined) return []
+  const report = (isAffected: (job: WorkloadJob) => boolean, text: string): string[] => {
+    const count = workload.filter(isAffected).length
+    return count === 0 ? [] : [`${file}: ${count} of ${workload.length} jobs ${text}.`]
+  }
+  return [
+    ...report(({ memoryBytes }) => memoryBytes > 0, 'request memory, which was ignored: only cores are scarce here'),
+    ...report(({ after }) => after.length > 0, 'depend on other jobs, but were submitted without waiting for them'),
+    ...report((job) => gangCoresOf(job) > job.cores, 'got extra cores, so that their gangs have units of equal size'),
+  ]
 }
 
 function submit(job: Submitted, at: PeerId, nodes: JobNodes): void {

@@ -145,6 +145,11 @@ function beginTrace(
   )
   context.warnIf?.(
     () =>
+      nodes.length < nodesCount &&
+      `The trace covers only ${nodes.length} of ${nodesCount} nodes. The others repeat its sessions, and fail at the same times.`,
+  )
+  context.warnIf?.(
+    () =>
       present.length < PRESENT_SHARE_MIN * nodesCount &&
       `Only ${present.length} of ${nodesCount} nodes were up at the start of the trace. Start later, as in --churn FILE@12h.`,
   )

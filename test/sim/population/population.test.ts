@@ -87,6 +87,7 @@ describe('parseCsv', () => {
     expect(table).toEqual({
       header: ['a', 'b'],
       headerLine: 1,
+      warnings: [],
       rows: [
         { line: 2, cells: ['x, "y"\nz', '1'] },
         { line: 5, cells: ['2', '3'] },

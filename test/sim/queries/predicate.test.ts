@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Attributes } from '../../../overlay/index.ts'
+import { machinesPopulation } from '../../../sim/population/index.ts'
 import { queryOf, readQueries, readWant, translatePredicate, WANT_ALL } from '../../../sim/queries/index.ts'
 
 const MACHINE: Attributes = { Cores: 8, CpuSpeed: 2_400, Site: 'Lyon', 'gpu.driver': 550, model: 'Xeon (Gold) 5.0' }
@@ -38,6 +39,8 @@ describe('a predicate', () => {
     ["not (cpu_vendor = 'Intel' and cores = 9)", true],
     ["cpu_vendor like '%'", false],
     ["not cpu_vendor like 'x'", false],
+    ['model <> 7742', true],
+    ['cpu_vendor <> 1', false],
     ['gpus < 1', false],
     ['not gpus < 1', false],
     ['cpu_vendor is null and site is not null', true],
@@ -57,6 +60,8 @@ describe('a predicate', () => {
     ['site is 8', 'expected `null`'],
     ['cores >= $8', 'column 10'],
     ["site = 'open", `unexpected "'open"`],
+    ['os_release = 12', 'put 12 in single quotes'],
+    ["cores = 'many'", 'not a whole number'],
     ["site < 'm'", 'compared only with = and <>'],
     ['', 'expected a column'],
     [`${'('.repeat(100)}cores = 1${')'.repeat(100)}`, 'levels of nesting'],
@@ -64,6 +69,23 @@ describe('a predicate', () => {
     expect(() => translatePredicate(predicate)).toThrow(words)
     expect(() => translatePredicate(predicate)).toThrow(expect.objectContaining({ code: 'USAGE' }))
   })
+})
+
+test.each([
+  ['rack', ['01', '02', 'A', '2.50', '1e-7', '100000000000000000', 'True', 'false']],
+  ['cores', ['4', '08']],
+  ['clock_hz', ['2400000000', '2400500000']],
+  ['os_release', ['22.04', '22.10', '12']],
+])('a quoted literal selects the row that has the same text in the column %s', (column, cells) => {
+  const population = machinesPopulation([column, ...cells].join('\n'), 'm.csv', 1)
+  const select = (predicate: string): string[] => {
+    const { isMatch } = queryOf(translatePredicate(predicate), 1)
+    return cells.filter((_, index) => isMatch(population.machine(index).attributes))
+  }
+  for (const cell of cells) {
+    expect(select(`${column} = '${cell}'`)).toEqual([cell])
+    expect(select(`${column} <> '${cell}'`)).toEqual(cells.filter((other) => other !== cell))
+  }
 })
 
 describe('a file of queries', () => {

@@ -14,7 +14,12 @@ test('scales a workload to the target duration and load', () => {
   for (const { runMs, limitMs } of fitted) expect(limitMs).toBeGreaterThanOrEqual(runMs)
 })
 
-test('a workload too small for the load runs every job at the cap', () => {
+test('a log too small for the load keeps the ratios of its run times', () => {
+  const jobs = syntheticWorkload(3, 7).map((job, index) => ({ ...job, runMs: 1_000 * 10 ** index }))
+  expect(fitWorkload(jobs, { ...FIT, file: 'a.swf' }).map(({ runMs }) => runMs)).toEqual([300, 3_000, 30_000])
+})
+
+test('a generated workload too small for the load runs every job at the cap', () => {
   const fitted = fitWorkload(syntheticWorkload(3, 7), FIT)
   expect(fitted.map(({ runMs }) => runMs)).toEqual([30_000, 30_000, 30_000])
 })
