@@ -223,7 +223,7 @@ async function toPlugin(
   if (!routes) return errorResponse(unknownRoute(bindings.caller, request.method, new URL(request.url).pathname), log)
   const { app } = routes
   // Replace the plugin's error handlers so that all errors have the same format.
-  app.onError((error) => errorResponse(error, log))
+  app.onError((error) => errorResponse(error, log, name))
   app.notFound((context) => errorResponse(routeNotFound(context.req.method, `/${name}${context.req.path}`), log))
   const url = request.url.replace(HEAD, '$1/')
   // Override the URL in place. A new Request would pipe the body through another stream.

@@ -43,6 +43,9 @@ beforeEach(() => {
   app.get('/things/:id', (context) =>
     context.json({ id: context.req.param('id'), q: context.req.query('q'), via: context.env.caller.via }),
   )
+  app.get('/bug', () => {
+    throw new Error('plain')
+  })
   app.get('/broken', () => {
     throw new RoostError('CONFLICT', 'not now')
   })
@@ -96,6 +99,8 @@ describe('the HTTP API', () => {
   test('gives every error a code, a message and a hint', async () => {
     const conflict = await ask('/toy/broken')
     expect(conflict).toMatchObject({ status: 409, body: { error: { code: 'CONFLICT', message: 'not now' } } })
+    const bug = { code: 'INTERNAL', hint: expect.stringContaining('authors of the plugin toy') }
+    expect(await ask('/toy/bug')).toMatchObject({ status: 500, body: { error: bug } })
     expect(await ask('/toy/nothing')).toMatchObject({ status: 404, body: { error: { code: 'ROUTE_NOT_FOUND' } } })
     expect(await ask('/nowhere')).toMatchObject({ status: 404, body: { error: { code: 'ROUTE_NOT_FOUND' } } })
     expect(await ask('/absent/x')).toMatchObject({ status: 404, body: { error: { code: 'ROUTE_NOT_FOUND' } } })
