@@ -174,6 +174,48 @@ test('links to files are keys, and a put replaces them without changing the file
   expect(bucket.list().map((key) => bucket.open(key).entry.sizeBytes)).toEqual([3, 5, 5])
 })
 
+test('neither lists nor deletes below a link to a directory', () => {
+  const bucket = new BucketFixture()
+  for (const key of ['raw/d', 'raw/sub/e', 'raw/sub/']) bucket.put(key)
+  bucket.execute({ type: 'make-link', place: { path: '/in' }, target: 'raw' })
+  const keys = bucket.list()
+  for (const key of ['in/', 'in/d', 'in/sub/', 'in/sub/e']) {
+    expect(() => bucket.list({ prefix: key })).toThrow(failure('ENOTDIR'))
+    expect(() => bucket.execute({ type: 'delete-key', key })).toThrow(failure('ENOTDIR'))
+  }
+  expect(bucket.open('in/d').entry.inode).toBe(bucket.open('raw/d').entry.inode)
+  bucket.execute({ type: 'delete-key', key: 'in' })
+  expect([bucket.list(), bucket.list({ prefix: 'in/' })]).toEqual([keys, []])
+})
+
+test("a key's time advances if a rename or a link gives it other contents, and not with its neighbours", () => {
+  const bucket = new BucketFixture()
+  const rename = (from: string, to: string) =>
+    bucket.execute({ type: 'rename', from: { path: from }, to: { path: to } })
+  const link = (path: string, target: string) => bucket.execute({ type: 'make-link', place: { path }, target })
+  const timeOf = (key: string): number => {
+    const { changedMs } = bucket.open(key).entry
+    for (const prefix of ['', key]) {
+      const { keys } = bucket.query({ type: 'keys', prefix, delimiter: '', after: '', count: 99 }) as ReplyOf<'keys'>
+      expect(keys.find((one) => one.key === key)?.file?.changedMs).toBe(changedMs)
+    }
+    return changedMs
+  }
+  bucket.execute({ type: 'upgrade', format: 4 })
+  for (const key of ['other', 'new/sub/f', 'cur/sub/f']) bucket.put(key, 3)
+  link('/soft', 'cur/sub/f')
+  const [before, other] = [timeOf('soft'), timeOf('other')]
+  rename('/cur', '/old')
+  rename('/new', '/cur')
+  const after = timeOf('cur/sub/f')
+  expect(after).toBeGreaterThan(before)
+  for (const key of ['g', 'cur/g', 'cur/sub/g']) bucket.put(key, 3)
+  expect(['cur/sub/f', 'soft', 'other'].map(timeOf)).toEqual([after, after, other])
+  link('/next', 'other')
+  rename('/next', '/soft')
+  expect(timeOf('soft')).toBeGreaterThan(after)
+})
+
 test('a put to a private file with several names keeps it private', () => {
   const bucket = new BucketFixture()
   bucket.put('file', 3)

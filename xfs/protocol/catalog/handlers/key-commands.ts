@@ -1,4 +1,4 @@
-import type { ApplyContext } from '../../../../overlay/index.ts'
+import type { ApplyContext, PeerId } from '../../../../overlay/index.ts'
 import { inherited, STICKY } from '../access.ts'
 import { isKeyPath } from '../bucket/index.ts'
 import type { CatalogReply } from '../messages.ts'
@@ -7,7 +7,7 @@ import { posixError } from '../posix.ts'
 import type { Inode } from '../rows.ts'
 import { ROOT, type Tree } from '../tree.ts'
 import { setContents } from './content-commands.ts'
-import { ifFound, requireKeyWritable, requireVersion } from './key-paths.ts'
+import { ifFound, requireKeyWritable, requireNoDirectoryLink, requireVersion } from './key-paths.ts'
 import { dropMultipart, finishData, joinParts, requireMultipart } from './multipart-commands.ts'
 import { entryReply } from './replies.ts'
 import type { CatalogState, CommandOf, Moment } from './state.ts'
@@ -63,6 +63,17 @@ export function putKey(
       { by, atMs, groupMs },
     )
   return annotate(state, inode, command)
+}
+
+/** Refuses to delete through a link. The leader does so alone, because replicas before 0.4 follow the link. */
+export function admitDeleteKey(state: CatalogState, { key, by }: CommandOf<'delete-key'>, peer?: PeerId): void {
+  try {
+    requireNoDirectoryLink(state, key, state.peers.find(by) ?? -1)
+  } catch (thrown) {
+    // The refusal would tell the sender which paths exist.
+    if (peer !== undefined) state.authorizations.require(peer, by, state.atMs)
+    throw thrown
+  }
 }
 
 export function deleteKey(state: CatalogState, command: CommandOf<'delete-key'>, by: number): CatalogReply {

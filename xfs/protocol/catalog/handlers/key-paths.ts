@@ -30,6 +30,23 @@ export function ifFound<Found>(lookUp: () => Found): Found | undefined {
   }
 }
 
+/**
+ * Throws `ENOTDIR` if a key or prefix continues below a symbolic link to a directory. Those files have keys of their
+ * own, which a client does not mean to delete. An empty listing would make a sync delete its copies of them.
+ */
+export function requireNoDirectoryLink(state: CatalogState, key: string, by: number): void {
+  const base = key.slice(0, key.lastIndexOf('/') + 1)
+  if (!isKeyPath(base)) return
+  const hasLink = ifFound(() => {
+    const { tree, place } = state.selectTree({ path: `/${base}` })
+    const visited: number[] = []
+    const { inode } = tree.find(place, by, { visit: (one) => visited.push(one) })
+    return inode !== undefined && visited.some((one) => tree.inode(one).type === 'link')
+  })
+  if (hasLink)
+    throw posixError('ENOTDIR', base, "this leads through a symbolic link; use the target's keys, or delete the link's")
+}
+
 /** Reports whether a directory is a key itself: it was put as one, or nothing else shows that it exists. */
 export function isDirectoryKey(tree: Tree, directory: number): boolean {
   return tree.inode(directory).note !== undefined || tree.isEmpty(directory)

@@ -1,11 +1,12 @@
 import { RoostError, weigh, type PeerId } from '../../../../overlay/index.ts'
 import { afterPrefix, compareKeys, entriesInKeyOrder, isKeyPath, type ListedKey } from '../bucket/index.ts'
+import { locate } from '../history/index.ts'
 import type { CatalogQuery, CatalogReply } from '../messages.ts'
 import { PATH_BYTES_MAX, wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
 import { PAGE_WEIGHT_MAX } from '../search.ts'
 import { ROOT, type Tree } from '../tree.ts'
-import { ifFound, isDirectoryKey, requireKeyWritable } from './key-paths.ts'
+import { ifFound, isDirectoryKey, requireKeyWritable, requireNoDirectoryLink } from './key-paths.ts'
 import { partsOf, requireMultipart, rowKey } from './multipart-commands.ts'
 import { locateExtents, summarizeInode } from './replies.ts'
 import { withDamage } from './damage.ts'
@@ -54,7 +55,7 @@ function openKey(state: CatalogState, { key, isStat }: QueryOf<'open-key'>, by: 
   if (wantsDirectory(key) ? !isDirectoryKey(tree, inode) : type !== 'file') throw posixError('ENOENT', key)
   tree.require('read', inode, by, key)
   if (!isStat) state.maps.requireUnfreed(map, key)
-  const entry = summarizeInode(state, inode, tree)
+  const entry = { ...summarizeInode(state, inode, tree), changedMs: lastModifiedMsOf(state, key, by) }
   return withDamage(state, tree, { type: 'file', entry, ...(note && { note }), ...openMap(state, map) })
 }
 
@@ -84,6 +85,22 @@ function findPath(state: CatalogState, key: string, by: number): { tree: Tree; i
   })
 }
 
+/**
+ * Returns when an existing key last changed. A key also gets other contents if a directory above it is renamed or a link
+ * is replaced, and clients skip a key of the same size unless this time advances.
+ */
+function lastModifiedMsOf(state: CatalogState, key: string, by: number): number {
+  const { tree, place } = state.selectTree({ path: `/${key}` })
+  const visited: number[] = []
+  const { inode = ROOT } = tree.find(place, by, { visit: (one) => visited.push(one) })
+  const timesMs = visited.map((one) => {
+    const { type, changedMs } = tree.inode(one)
+    if (type !== 'directory') return changedMs
+    return tree === state.tree ? state.changes.arrivalMsOf(locate(tree, tree.namesOf(one)[0]).location.path) : 0
+  })
+  return timesMs.reduce((one, other) => Math.max(one, other), tree.inode(inode).changedMs)
+}
+
 function listKeys(state: CatalogState, query: QueryOf<'keys'>, by: number): CatalogReply {
   const keys: ListedKey[] = []
   let [weight, seenCount, last] = [0, 0, query.after]
@@ -109,6 +126,7 @@ function* walkKeys(
   const base = prefix.slice(0, prefix.lastIndexOf('/') + 1)
   const top = findPath(state, base, by)
   if (!top) return
+  requireNoDirectoryLink(state, base, by)
   const { tree } = top
   const groupOf = (key: string): string | undefined => {
     const at = delimiter !== '' && key.startsWith(prefix) ? key.indexOf(delimiter, prefix.length) : -1
@@ -128,17 +146,20 @@ function* walkKeys(
     return {
       directory,
       above,
+      arrivalMs: state.changes.arrivalMsOf(above),
       entries: entriesInKeyOrder(sorted, from.startsWith(above) ? from.slice(above.length) : ''),
     }
   }
-  const describeKey = (key: string, inode: number): ListedKey => {
-    const { sizeBytes, changedMs, version, note, owner } = tree.inode(inode)
+  const describeKey = (key: string, inode: number, sinceMs: number): ListedKey => {
+    const { sizeBytes, version, note, owner } = tree.inode(inode)
+    const changedMs = Math.max(tree.inode(inode).changedMs, sinceMs)
     // The tag is a hash of the contents, so only readers get it.
     const tag = note && tree.may('read', inode, by) && { tag: note.tag }
     return { key, file: { sizeBytes, changedMs, version, ...tag, ...(hasOwners && { owner: state.ownerId(owner) }) } }
   }
   const levels = [levelOf(top.inode, base)]
-  if (base !== '' && base === from && isDirectoryKey(tree, top.inode)) yield describeKey(base, top.inode)
+  if (base !== '' && base === from && isDirectoryKey(tree, top.inode))
+    yield describeKey(base, top.inode, state.changes.arrivalMsOf(base))
   for (let level = levels.at(-1); level; level = levels.at(-1)) {
     const next = level.entries.next()
     if (next.done) {
@@ -157,11 +178,14 @@ function* walkKeys(
       // Seek past the other names of the group.
       if (group !== key || !wantsDirectory(key)) levels[levels.length - 1] = levelOf(level.directory, level.above)
     } else if (wantsDirectory(key)) {
-      if (compareKeys(key, from) >= 0 && isDirectoryKey(tree, inode)) yield describeKey(key, inode)
+      if (compareKeys(key, from) >= 0 && isDirectoryKey(tree, inode))
+        yield describeKey(key, inode, state.changes.arrivalMsOf(key))
       levels.push(levelOf(inode, key))
-    } else {
-      const file = tree.inode(inode).type === 'file' ? inode : linkedFile(tree, level.directory, name, by)
-      yield file === undefined ? { key, isHidden: true } : describeKey(key, file)
+    } else if (tree.inode(inode).type === 'file') yield describeKey(key, inode, level.arrivalMs)
+    else {
+      const file = linkedFile(tree, level.directory, name, by)
+      if (file === undefined) yield { key, isHidden: true }
+      else yield describeKey(key, file, ifFound(() => lastModifiedMsOf(state, key, by)) ?? level.arrivalMs)
     }
   }
 }

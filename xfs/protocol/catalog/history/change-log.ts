@@ -17,6 +17,9 @@ export const CHANGES_COUNT_MAX = 20_000
 export class ChangeLog {
   readonly #rows: Rows
   readonly #tree: Tree
+  /** When a directory was last renamed to each path, oldest first. Only queries use it, so replicas may differ. */
+  readonly #arrivalsMs = new Map<string, number>()
+  #indexedId = 0
 
   constructor(rows: Rows, tree: Tree) {
     this.#rows = rows
@@ -49,6 +52,33 @@ export class ChangeLog {
       this.record('create', target, inode, atMs)
     } else
       this.#append({ kind: 'rename', type: this.#tree.inode(inode).type, atMs, from: from.location, ...to.location })
+  }
+
+  /**
+   * Returns the Unix time at which a directory was last renamed to this path or to one above it. Returns 0 if none was,
+   * or if the rename left the log before this replica was first asked.
+   */
+  arrivalMsOf(path: string): number {
+    this.#indexArrivals()
+    let [above, latestMs] = ['', 0]
+    for (const name of path.split('/').filter(Boolean)) {
+      above += `/${name}`
+      latestMs = Math.max(latestMs, this.#arrivalsMs.get(above) ?? 0)
+    }
+    return latestMs
+  }
+
+  #indexArrivals(): void {
+    if (this.#indexedId === this.lastId) return
+    const arrivals = this.#arrivalsMs
+    const firstId = this.#indexedId < this.lastId ? this.#indexedId + 1 : 0
+    for (const [, { kind, type, path, atMs }] of this.#rows.history.changes.entriesFrom(idKey(firstId))) {
+      if (kind !== 'rename' || type !== 'directory') continue
+      arrivals.delete(path)
+      arrivals.set(path, atMs)
+      if (arrivals.size > CHANGES_COUNT_MAX) arrivals.delete(arrivals.keys().next().value!)
+    }
+    this.#indexedId = this.lastId
   }
 
   /** Returns the cursor after a change. It names the volume's id, because a later volume can have the same name. */
