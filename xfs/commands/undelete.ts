@@ -1,12 +1,14 @@
 import { sizeText, timeText } from '../../lib/terminal/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { posixError, type PosixCode, type Purged, type Undeleted } from '../protocol/index.ts'
+import { databaseOfJournal, posixError, type PosixCode, type Purged, type Undeleted } from '../protocol/index.ts'
 import type { TrashPage } from '../service/index.ts'
 import { countText, nameText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, textOf, volumeOrPath, type GridPath } from './grid-path.ts'
 import { parseRetentionMs } from './quantities.ts'
+
+const JOURNAL_HINT = '; restore an SQLite journal by its own name before you open its database'
 
 export interface UndeleteOptions {
   readonly list?: true
@@ -75,10 +77,21 @@ function report({ output }: CommandContext, location: GridPath, result: Undelete
   const [first, ...others] = failures.map(({ path, code }) => posixError(code as PosixCode, shown(path)))
   if (!first) return output.document(result)
   for (const { message, code } of others) output.progress(`cannot restore ${message} (${code})`, 'warning')
+  const hasJournal = failures.some(({ path }) => databaseOfJournal(path) !== undefined)
   throw new RoostError(first.code, `cannot restore ${first.message}`, {
-    hint: 'remove the cause and try again, or choose a free path with --to',
+    hint: hintFor(first.code, location.volume) + (hasJournal ? JOURNAL_HINT : ''),
     data: { restoredCount, failedCount: failures.length },
   })
+}
+
+function hintFor(code: string, volume: string): string {
+  if (code === 'EDQUOT')
+    return (
+      `raise the quota with \`roost fs policy ${volume} --quota SIZE\`, or remove files, and try again; ` +
+      'if you remove the current version, choose the earlier one with --list and --id'
+    )
+  if (code === 'EEXIST' || code === 'ENOTDIR') return 'move what is in the way, or choose a free path with --to'
+  return 'remove the cause and try again; if you may only read the file, restore a copy elsewhere with --to'
 }
 
 async function listTrash(context: CommandContext, { volume, path }: GridPath, sinceMs = 0): Promise<void> {

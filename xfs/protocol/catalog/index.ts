@@ -36,6 +36,7 @@ export {
   below,
   isInSnapshot,
   NAME_BYTES_MAX,
+  PATH_BYTES_MAX,
   namesOf,
   safeName,
   SNAPSHOTS_NAME,

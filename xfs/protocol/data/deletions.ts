@@ -29,7 +29,7 @@ export function withoutJournals(entries: readonly TrashEntry[]): TrashEntry[] {
 }
 
 /** Reports whether a database still needed a journal when it was deleted, as it does after a crash. */
-function belongsTo({ id, path, reason, remover, idleMs = 0 }: TrashEntry, database: TrashEntry): boolean {
+export function belongsTo({ id, path, reason, remover, idleMs = 0 }: TrashEntry, database: TrashEntry): boolean {
   if (reason !== 'removed' || remover === REMOVED_BY_CREATOR || (database.version ?? 0) > id) return false
   if (id > database.id || (remover !== undefined && remover === database.remover)) return true
   // Replaying a write-ahead log that has been checkpointed changes nothing.

@@ -1,6 +1,16 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import { below, UNDELETED_COUNT_MAX, type TrashEntry } from '../catalog/index.ts'
+import {
+  below,
+  PATH_BYTES_MAX,
+  UNDELETED_COUNT_MAX,
+  utf8Bytes,
+  withoutSlash,
+  type TrashEntry,
+} from '../catalog/index.ts'
+import { runConcurrently } from '../concurrency/index.ts'
 import { latestDeletion, PAUSE_MS, withoutJournals } from './deletions.ts'
+import { journalSuffixesOf } from './sqlite-journals.ts'
+import { findEntry, isOlder, journalOf, moveLaterJournals, type RestoredFile } from './undeleted-journals.ts'
 import type { VolumeSession } from './volume-session.ts'
 import type { ReplyOf } from './volume-client.ts'
 
@@ -95,17 +105,98 @@ export async function undelete(volume: Session, request: UndeleteRequest): Promi
     request.to === undefined
       ? { movesAside: !isTree || request.includesOverwritten === true }
       : { movesAside: false, to: { path: request.to } }
-  for (const batch of batchesOf(chosen.filter(({ isClosed }) => !isClosed))) {
+  const restoration = { volume, top, target, result }
+  const open = chosen.filter(({ isClosed }) => !isClosed)
+  const paths = new Set(chosen.map(({ path }) => path))
+  const isJournal = ({ database }: TrashEntry): boolean => database !== undefined && paths.has(database)
+  const files = await restore(
+    restoration,
+    open.filter((entry) => !isJournal(entry)),
+  )
+  // A database that was merely missing has had no successor, so the journals at its path are its own.
+  const isLatest = ({ path, id }: TrashEntry): boolean => isTree || entries.find((one) => one.path === path)?.id === id
+  const displacing = files.filter(
+    ({ entry, aside }) => aside !== undefined || !isLatest(entry) || (!isTree && request.to),
+  )
+  await runConcurrently(journalMoves(restoration, displacing))
+  // A journal without its database would be applied to whichever file has that name.
+  const restoredPaths = new Set(files.map(({ entry }) => entry.path))
+  await restore(
+    restoration,
+    open.filter((entry) => isJournal(entry) && restoredPaths.has(entry.database!)),
+  )
+  if (!isTree) for (const file of files) await restoreJournals(restoration, file, entries)
+  return result
+}
+
+interface Restoration {
+  readonly volume: Session
+  readonly top: string
+  readonly target: { readonly movesAside: boolean; readonly to?: { readonly path: string } }
+  readonly result: Undeleted
+}
+
+/** Restores entries, records the outcomes, and returns the files that have come back. */
+async function restore({ volume, top, target, result }: Restoration, entries: TrashEntry[]): Promise<RestoredFile[]> {
+  const files: RestoredFile[] = []
+  for (const batch of batchesOf(entries)) {
     const ids = batch.map(({ id }) => id)
     const { outcomes } = await volume.execute('undeleted', { type: 'undelete', place: { path: top }, ids, ...target })
-    for (const [at, { path }] of batch.entries()) {
-      const { code, aside } = outcomes[at] ?? {}
-      if (code === undefined) result.restoredCount++
-      else result.failures.push({ path, code })
-      if (aside !== undefined) result.movedAside.push({ path, to: below(parentOf(path), aside) })
+    for (const [at, entry] of batch.entries()) {
+      const { code, aside: name } = outcomes[at] ?? {}
+      if (code !== undefined) {
+        result.failures.push({ path: entry.path, code })
+        continue
+      }
+      result.restoredCount++
+      const aside = name === undefined ? undefined : below(parentOf(entry.path), name)
+      if (aside !== undefined) result.movedAside.push({ path: entry.path, to: aside })
+      const path = withoutSlash(below(target.to?.path ?? top, entry.path.slice(below(top, '').length)))
+      if (entry.type === 'file') files.push({ entry, path, aside })
     }
   }
-  return result
+  return files
+}
+
+async function* journalMoves(
+  { volume, result }: Restoration,
+  files: readonly RestoredFile[],
+): AsyncGenerator<() => Promise<void>, void, void> {
+  for (const file of files)
+    yield async () => {
+      for await (const move of moveLaterJournals(volume, file))
+        if ('to' in move) result.movedAside.push(move)
+        else result.failures.push(move)
+    }
+}
+
+/** Restores the journals that were deleted with one file. They are beside it, so its own listing does not have them. */
+async function restoreJournals(
+  { volume, result }: Restoration,
+  { entry, path }: RestoredFile,
+  entries: readonly TrashEntry[],
+): Promise<void> {
+  const versions = entries.filter((one) => one.path === entry.path)
+  for (const suffix of journalSuffixesOf(entry.path)) {
+    const top = entry.path + suffix
+    if (utf8Bytes(top) > PATH_BYTES_MAX) continue
+    const live = path === entry.path ? undefined : await findEntry(volume, top)
+    if (live?.type === 'file' && isOlder(live, entry)) {
+      await volume.execute('entry', { type: 'copy', from: { path: top }, to: { path: path + suffix } })
+      result.restoredCount++
+      continue
+    }
+    const deleted = await listAll(volume, top)
+    const journal = journalOf(
+      entry,
+      versions,
+      deleted.entries.filter((one) => one.path === top),
+    )
+    if (!journal || (await findEntry(volume, path + suffix))) continue
+    const target = { movesAside: false, ...(path !== entry.path && { to: { path: path + suffix } }) }
+    if (journal.isClosed) result.failures.push({ path: top, code: 'EACCES' })
+    else await restore({ volume, top, target, result }, [journal])
+  }
 }
 
 /** Chooses at most one entry for each path. */

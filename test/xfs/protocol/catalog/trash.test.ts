@@ -89,6 +89,27 @@ describe.each([5, 6])('in format %i', (format) => {
     expect(foundIn(volume, 'true', { path: '/d' }).join(' ')).toBe(names)
   })
 
+  test.each([
+    ['write /db /db-wal /db-shm; rm1 /db /db-shm /db-wal', {}, 'db db-shm db-wal'],
+    ['write /db /db-wal; rm1 /db-wal; rm2 /db', {}, 'db db-wal'],
+    ['write /db /db-wal; rm1 /db /db-wal', { to: '/copy' }, 'copy copy-wal'],
+    ['write /db /copy-wal; rm1 /db', { to: '/copy' }, 'copy copy-wal.replaced'],
+    ['write /db /db-wal; rm1 /db', {}, 'db db-wal'],
+    ['write /db /db-wal; rm1 /db', { to: '/copy' }, 'copy copy-wal db-wal'],
+    ['write /db-journal /db; rm1 /db /db-journal', {}, 'db db-journal'],
+    ['write /db-journal /db; rm2 /db-journal; rm1 /db', {}, 'db'],
+    ['write /db-wal; rm1 /db-wal; write /db; rm1 /db', {}, 'db'],
+    ['write /db /db-wal /db', {}, 'db db-wal db.replaced'],
+    ['write /db /db /db-wal', {}, 'db db.replaced db.replaced-wal'],
+    ['write /db /db /db-wal; rm1 /db-wal', {}, 'db db.replaced'],
+    ['write /db /db-wal; rm1 /db /db-wal; write /db /db-wal', {}, 'db db-wal db.replaced db.replaced-wal'],
+    ['write /db /db /db-wal', { path: '/', includesOverwritten: true }, 'db db.replaced db.replaced-wal'],
+  ])('a database has only its own journals after `%s` and undelete %j', async (script, request, names) => {
+    const volume = await play(new History(format), script)
+    expect((await volume.undelete('/db', request)).failures).toEqual([])
+    expect(foundIn(volume, 'true', { path: '/' }).join(' ')).toBe(names)
+  })
+
   test('neither --since nor a second undelete brings back a journal', async () => {
     const volume = await play(new History(format), 'mkdir /d; write /d/db-journal /d/db; tmp /d/db-journal; rm1 /d/db')
     expect(await volume.undelete('/d', { sinceMs: 0 })).toMatchObject({ restoredCount: 1 })
