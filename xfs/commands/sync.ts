@@ -15,11 +15,12 @@ import {
   type Tree,
   type TreeEntry,
 } from '../copy/index.ts'
-import { below, SNAPSHOTS_NAME, withoutSlash } from '../protocol/index.ts'
+import { below, databaseOfJournal, journalSuffixesOf, SNAPSHOTS_NAME, withoutSlash } from '../protocol/index.ts'
 import { BandwidthLimit, type LimitOptions } from './bandwidth-limit.ts'
 import { CopyEstimate } from './copy-estimate.ts'
 import { countText, nameText, sizeText } from './format.ts'
 import { parseGridPath } from './grid-path.ts'
+import { moveNewerJournal } from './restored-journals.ts'
 import { Tally } from './tally.ts'
 import { Download, LocalTree, upload, volumeCopier, VolumeTree, withRoomCheck } from './trees/index.ts'
 
@@ -91,13 +92,14 @@ export async function restoreSnapshot(
     })
   const mirror = new Mirror(context, options)
   const tree = new VolumeTree(context, volume)
-  const saved = (path: string): Promise<TreeEntry> =>
-    tree.require(`/${SNAPSHOTS_NAME}/${name}/${path}`, { isLink: true })
+  const root = `/${SNAPSHOTS_NAME}/${name}`
+  const copier = volumeCopier(tree, tree, mirror.rules.tally)
+  const saved = (path: string): Promise<TreeEntry> => tree.require(`${root}/${path}`, { isLink: true })
   const wanted = (paths.length > 0 ? paths : ['/']).map((text) =>
     posix.resolve('/', text.startsWith(`${volume}:`) ? text.slice(volume.length + 1) : text).slice(1),
   )
   for (const path of wanted) await saved(path)
-  for (const path of wanted) {
+  const restore = async (path: string): Promise<void> => {
     // Start at the first parent that is gone, so that it comes back with its permissions but without its other entries.
     let relative = ''
     let existing: TreeEntry | undefined
@@ -112,9 +114,23 @@ export async function restoreSnapshot(
     }
     const isExcluded = (other: string): boolean =>
       path !== '' && !`${other}/`.startsWith(`${path}/`) && !path.startsWith(`${other}/`)
-    const rules = { ...mirror.rules, comparison: 'contents', isExtended: true, isExcluded } satisfies CopyRules
+    const journals: string[] = []
+    const onExtraneous = (entry: TreeEntry): void => {
+      if (!options.delete && databaseOfJournal(entry.path) !== undefined) journals.push(entry.path)
+    }
+    const rules: CopyRules = { ...mirror.rules, comparison: 'contents', isExtended: true, isExcluded, onExtraneous }
     const top = { source: await saved(relative), path: `/${relative}`, existing, relative }
-    await new TreeCopy(volumeCopier(tree, tree, rules.tally), rules).run(top)
+    await new TreeCopy(copier, rules).run(top)
+    for (const journal of journals) await moveNewerJournal(copier, { root, path: journal }, rules)
+  }
+  for (const path of wanted) {
+    await restore(path)
+    if ((await saved(path)).type !== 'file') continue
+    for (const journal of journalSuffixesOf(path).map((suffix) => path + suffix)) {
+      await moveNewerJournal(copier, { root, path: `/${journal}` }, mirror.rules)
+      const isSaved = (await tree.find(`${root}/${journal}`, { isLink: true }))?.type === 'file'
+      if (isSaved && !(await tree.find(`/${journal}`, { isLink: true }))) await restore(journal)
+    }
   }
   mirror.end()
 }

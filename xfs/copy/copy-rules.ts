@@ -25,6 +25,8 @@ export interface CopyRules {
   readonly isDryRun?: boolean
   readonly isExcluded?: Filter
   readonly onChange?: (change: Change, relativePath: string, entry: TreeEntry, replaced?: TreeEntry) => void
+  /** Is called for each entry that only the destination has, in a directory that both sides have. */
+  readonly onExtraneous?: (entry: TreeEntry) => void
   readonly tally: CopyTally
   readonly failures: Failures
 }

@@ -80,7 +80,10 @@ export class TreeCopy {
       for await (const [source, existing] of this.#pairsIn(item)) {
         const relative = relativeBelow(item.relative, (source ?? existing)?.name ?? '')
         if (!source || isExcluded?.(relative, source.type === 'directory')) {
-          if (existing && !isExcluded?.(relative, existing.type === 'directory')) this.#hasExtraneous = true
+          if (existing && !isExcluded?.(relative, existing.type === 'directory')) {
+            this.#hasExtraneous = true
+            this.#rules.onExtraneous?.(existing)
+          }
           if (source) parent.isIncomplete = true
           continue
         }

@@ -133,6 +133,39 @@ test('snap restore, cp -a, mv and an archive keep owners, groups, attributes and
   expect(await describe('v', '/p/d')).toEqual(original)
 })
 
+test.each([
+  ['directory', ['/d']],
+  ['files', ['/d/a', '/d/b']],
+])('snap restore of %s gives databases only the journals that they had', async (volume, paths) => {
+  sh(
+    `mkdir ${volume}; cd ${volume}; mkdir d e; echo old | tee d/a d/b d/b-wal; echo new | tee e/a-wal e/b e/b-wal e/c-wal`,
+  )
+  await fs(`mk ${volume}`)
+  await fs(`put -r ${volume}/d ${volume}:/`)
+  await fs(`snap make ${volume} s`)
+  await fs(`sync --checksum ${volume}/e/ ${volume}:/d`)
+  const restore = (...flags: string[]) => machine.run('fs', 'snap', 'restore', ...flags, volume, 's', ...paths)
+  expect(await restore('--dry-run')).toMatchObject({ status: 0, stderr: expect.stringMatching(/would keep .*a-wal/) })
+  expect(await restore()).toMatchObject({ status: 0, stderr: expect.stringMatching(/kept .*a-wal.replaced/) })
+  expect(await restore()).toMatchObject({ status: 0, stderr: expect.not.stringContaining('kept') })
+  await fs(`sync ${volume}:/d/ ${volume}/got`)
+  const kept = volume === 'files' ? ['b-wal.replaced:new'] : []
+  expect(sh(`cd ${volume}/got; grep . *`).trim().split('\n').sort()).toEqual(
+    ['a:old', 'a-wal.replaced:new', 'b:old', 'b-wal:old', 'c-wal:new', ...kept].sort(),
+  )
+})
+
+test('the hint of an undelete that exceeds the quota can be followed', async () => {
+  sh('echo earlier >earlier; echo later >later')
+  await fs('mk tight --quota 10B')
+  for (const name of ['earlier', 'later']) await fs(`put --force ${name} tight:/f`)
+  const { stderr } = await machine.run('fs', 'undelete', 'tight:/f')
+  expect(stderr).toMatch(/fs policy tight --quota SIZE.*--list and --id/s)
+  await fs('rm tight:/f')
+  await fs(`undelete tight:/f --id ${(await fs('undelete --list tight:/f')).entries.at(-1).id}`)
+  expect((await machine.run('fs', 'cat', 'tight:/f')).stdout).toBe('earlier\n')
+})
+
 test('a killed get resumes after the last intact chunk, and leaves no part file', async () => {
   writeFileSync(local('large'), randomBytes(6 * MIB))
   await fs('put large v:/')

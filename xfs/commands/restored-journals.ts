@@ -1,0 +1,35 @@
+import type { CopyRules, FileCopier, TreeEntry } from '../copy/index.ts'
+import { asidePathOf, databaseOfJournal } from '../protocol/index.ts'
+import { nameText } from './format.ts'
+
+/**
+ * Moves aside a live SQLite journal that the snapshot at `root` does not have, because SQLite would undo the restore
+ * with it. Leaves it if its database is not the snapshot's, as after a failure.
+ */
+export async function moveNewerJournal(
+  copier: FileCopier,
+  { root, path }: { readonly root: string; readonly path: string },
+  { isDryRun, tally, failures }: Pick<CopyRules, 'isDryRun' | 'tally' | 'failures'>,
+): Promise<void> {
+  const tree = copier.to
+  const find = (one: string): Promise<TreeEntry | undefined> => tree.find(one, { isLink: true })
+  const isAsSaved = async (one: string): Promise<boolean> => {
+    const [saved, live] = await Promise.all([find(root + one), find(one)])
+    if (saved?.type !== 'file' || live?.type !== 'file' || saved.sizeBytes !== live.sizeBytes) return false
+    return (await copier.hasSameContents?.(saved, live)) === true
+  }
+  try {
+    const database = databaseOfJournal(path)
+    if (database === undefined || (await find(root + database))?.type !== 'file') return
+    if ((await find(path))?.type !== 'file' || (await isAsSaved(path))) return
+    if (!isDryRun && !(await isAsSaved(database))) return
+    const aside = await asidePathOf(path, find)
+    if (!isDryRun) await tree.rename(path, aside)
+    const [from, to] = [path, aside].map((one) => nameText(tree.describe(one)))
+    tally.warn(
+      `${isDryRun ? 'would keep' : 'kept'} ${from} as ${to}, because SQLite would apply it to the restored file`,
+    )
+  } catch (thrown) {
+    failures.add(tree.describe(path), thrown)
+  }
+}
