@@ -33,6 +33,7 @@ interface Submitter {
 
 /** Entries of site-packages that belong to the environment's own tools. */
 const TOOL_ENTRY = /^([.~]|_virtualenv\.|__pycache__$|easy-install\.pth$|README)|\.(dist|egg)-info$/
+const NAMED_COUNT_MAX = 5
 /** The packages that every new venv may have. */
 const SEEDS: ReadonlySet<string> = new Set(['pip', 'setuptools', 'wheel'])
 
@@ -126,6 +127,11 @@ class Capture {
     const needsIndex = lines.some((line) => line.includes('=='))
     for (const one of seeds)
       lines.push(...(needsIndex ? this.#installed(one, local, distributions) : [this.#addWheel(one)]))
+    for (const source of local)
+      this.#noteLocalIndex(
+        source,
+        distributions.filter(({ name, version }) => lines.includes(`${name}==${version}`)),
+      )
     const owned = distributions.flatMap(({ files }) => files.map((file) => file.replace(/\/.*/s, '')))
     const options = needsIndex ? remote.flatMap((one) => this.#option(one)) : []
     return [...options, ...lines, ...this.#looseFiles(new Set([...condaEntries, ...owned]))]
@@ -149,10 +155,27 @@ class Capture {
     return [version.includes('+') || isCompiledHere(distribution) ? this.#addWheel(distribution) : pin]
   }
 
-  /** Finds a package's wheels and source archives in a local index or `find-links` directory. */
-  #archivesOf({ name, version }: Distribution, { option, url }: PackageSource): string[] {
+  /** Reports the pinned packages that may have come from a local index, which nodes cannot read. */
+  #noteLocalIndex(source: PackageSource, pinned: readonly Distribution[]): void {
+    if (source.option === 'find-links') return
+    const names = pinned
+      .map(({ name }) => name)
+      .filter((name) => source.option === 'index-url' || existsSync(this.#directoryOf(name, source)))
+    if (names.length === 0) return
+    const listed = names.slice(0, NAMED_COUNT_MAX).join(', ') + (names.length > NAMED_COUNT_MAX ? ' and more' : '')
+    this.#notes.push(
+      `the local index ${source.url} is not sent, so nodes look elsewhere for ${listed}; to send a package, name its wheel's directory in UV_FIND_LINKS`,
+    )
+  }
+
+  #directoryOf(name: string, { option, url }: PackageSource): string {
     const below = option === 'find-links' ? '' : name.replaceAll('_', '-')
-    const directory = resolve(this.#submitter.directory, localPathOf(url) ?? url, below)
+    return resolve(this.#submitter.directory, localPathOf(url) ?? url, below)
+  }
+
+  /** Finds a package's wheels and source archives in a local index or `find-links` directory. */
+  #archivesOf({ name, version }: Distribution, source: PackageSource): string[] {
+    const directory = this.#directoryOf(name, source)
     const matches = namesIn(`${directory}/`).filter((file) => {
       const [, named = '', numbered] = /^(.+?)-(\d[^-]*)/.exec(file.replace(DISTRIBUTION, '')) ?? []
       return DISTRIBUTION.test(file) && normalName(named) === name && numbered === version

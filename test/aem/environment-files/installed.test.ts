@@ -133,3 +133,10 @@ test('finds a conda environment by name, and pins its builds and what pip added'
   await expect(capture(home, {}, { reference: 'active' })).rejects.toThrow('no venv or conda environment is active')
   await expect(capture(home)).rejects.toThrow('is not a venv')
 })
+
+test('reports a local index whose packages are not sent', async () => {
+  const home = folderWith({ ...VENV, 'simple/numpy/index.html': '', 'other/six/index.html': '' })
+  const indexes = ['simple', 'other'].map((name) => `[[index]]\nurl = "file://${home}/${name}"\n`)
+  folderWith({ '.config/uv/uv.toml': indexes.join('') }, home)
+  expect((await capture(home)).notes).toEqual([expect.stringMatching(/\/simple is not sent.* for numpy;/)])
+})
