@@ -40,9 +40,10 @@ export async function runInForeground(
   whenAborted(streams.closed, () => stop(String(streams.closed.reason)))
   void attachment?.failed.then(stop)
   const isWorkedIn = interactive !== undefined && (interactive.terminal || interactive.ports.length > 0)
-  const isShared = (nodes > 1 && !description.tasks) || array !== undefined
+  const isShared = ((nodes > 1 && !description.tasks) || array !== undefined) && !interactive?.terminal
   const ended = await watchJob(watching, id, {
-    label: options.label === true || (process.stdout.isTTY === true && isShared && !interactive?.terminal),
+    label: options.label === true || (process.stdout.isTTY === true && isShared),
+    isShared,
     items: plan.items,
     signal: leaving.signal,
     muted: streams.closed,

@@ -1,5 +1,5 @@
 export { registerResults, resultActions } from './register.ts'
-export { watchJob } from './watch.ts'
+export { sharesOutput, watchJob } from './watch.ts'
 export { awaitBackups, bringBack, finishJob, withEarlierResults } from './finish.ts'
 export type { ListedFile, ResultsReply } from './web-results.ts'
 export { loadLogs, loadResultFiles } from './lazy.ts'

@@ -4,7 +4,7 @@ import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { isFinal, LISTED_COUNT_MAX, OUTPUT_STREAMS, parseUnitId } from '../../protocol/index.ts'
 import { findJob, placedOf, unitName, unitOutput, type UnitName } from '../../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
-import { watchJob } from './watch.ts'
+import { sharesOutput, watchJob } from './watch.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { findPlan, missingUnitsError } from './plan.ts'
 
@@ -37,6 +37,8 @@ export async function logs(context: CommandContext, name: string, options: LogsO
   if (options.follow && !(job.isStale && isFinal(job.state))) {
     const { readError } = await watchJob(context, job.id, {
       label,
+      isShared: sharesOutput(job, unit),
+      isTerminal: process.stdout.isTTY,
       record: true,
       signal: context.signal,
       ...(unit !== undefined && { unit }),
@@ -100,14 +102,14 @@ async function printUnit(context: CommandContext, unit: UnitName, shown: PrintOp
     const writer = new OutputWriter(context.output, { ...shown, stream, unit: unit.index, record: true })
     try {
       for await (const chunk of unitOutput(context, unit, { stream, follow: false })) {
-        writer.write(chunk)
+        await writer.write(chunk)
         await context.output.drained?.()
       }
     } catch (thrown) {
       if (asRoostError(thrown).code !== 'RESULTS_UNAVAILABLE') throw thrown
       truncation ??= thrown
     } finally {
-      writer.end()
+      await writer.end()
     }
   }
   if (truncation) throw truncation

@@ -2,6 +2,7 @@ import type { Output } from '../../../overlay/contract/index.ts'
 import { printableLine } from '../../../lib/terminal/index.ts'
 import type { OutputStream } from '../../protocol/index.ts'
 import { unitName } from '../../client/index.ts'
+import type { SharedStream } from './shared-stream.ts'
 
 export interface WriterOptions {
   readonly stream: OutputStream
@@ -12,6 +13,8 @@ export interface WriterOptions {
   readonly name?: string | undefined
   /** Prefixes each line with `[name] `. */
   readonly label: boolean
+  /** Keeps lines without a prefix whole. Set it if other units print at the same time. */
+  readonly shared?: Readonly<Record<OutputStream, SharedStream>> | undefined
   /** With `--json`, prints each chunk as a record: `{ element, unit, stream, offset, base64 }`. */
   readonly record?: boolean
 }
@@ -25,19 +28,22 @@ export class OutputWriter {
   readonly #output: Output
   readonly #options: WriterOptions
   readonly #label: Uint8Array
+  readonly #shared: SharedStream | undefined
   #rest: Uint8Array = new Uint8Array(0)
   #offset = 0
 
   constructor(output: Output, options: WriterOptions) {
     this.#output = output
     this.#options = options
+    this.#shared = options.shared?.[options.stream]
     this.#label = new TextEncoder().encode(
       `[${printableLine(options.name ?? unitName(options.unit, options.element))}] `,
     )
   }
 
-  write(bytes: Uint8Array): void {
+  async write(bytes: Uint8Array): Promise<void> {
     this.#record(bytes)
+    if (this.#shared) return this.#shared.write(this, bytes)
     if (!this.#options.label) {
       this.#output.write(this.#options.stream, bytes)
       return
@@ -54,8 +60,14 @@ export class OutputWriter {
     this.#rest = rest
   }
 
+  /** Lets other units print while this one cannot be read. An unfinished line is kept. */
+  pause(): void {
+    this.#shared?.release(this)
+  }
+
   /** Flushes any output after the last newline. */
-  end(): void {
+  async end(): Promise<void> {
+    if (this.#shared) return this.#shared.end(this)
     if (this.#rest.length > 0) this.#line(Buffer.concat([this.#rest, Uint8Array.of(NEWLINE)]))
     this.#rest = new Uint8Array(0)
   }

@@ -16,7 +16,7 @@ export interface FollowedUnit extends UnitName {
   readonly element: number | undefined
   /** The node that runs the unit. */
   readonly worker: string | undefined
-  readonly format: Pick<WriterOptions, 'name' | 'label' | 'record'>
+  readonly format: Pick<WriterOptions, 'name' | 'label' | 'record' | 'shared'>
 }
 
 /** What the followers of one job share. */
@@ -95,6 +95,12 @@ export class UnitFollower {
     this.#following = undefined
   }
 
+  /** Waits for the unit's output, and prints the unfinished lines of a unit that stayed lost. */
+  async flush(): Promise<void> {
+    await this.done
+    await Promise.all(OUTPUT_STREAMS.map((stream) => this.#streams[stream].writer.end()))
+  }
+
   async #untilPrinted(): Promise<void> {
     if (this.#hasExited) await Promise.race([this.done, new Promise<void>((resolve) => (this.#onStall = resolve))])
   }
@@ -117,7 +123,7 @@ export class UnitFollower {
       })
       for await (const chunk of chunks) {
         outages.delete(worker)
-        cursor.writer.write(chunk)
+        await cursor.writer.write(chunk)
         await context.output.drained?.()
       }
     } catch (thrown) {
@@ -127,7 +133,9 @@ export class UnitFollower {
       if (isTransient(error)) outages.set(worker, 'given-up')
       if (error.code !== 'UNIT_NOT_FOUND' || !this.#mayHaveNoLog) this.#job.readError ??= error
     } finally {
-      cursor.writer.end()
+      // A unit that is found again continues its unfinished line.
+      if (signal.aborted && !this.#job.signal.aborted) cursor.writer.pause()
+      else await cursor.writer.end()
     }
   }
 

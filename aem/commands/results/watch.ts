@@ -1,13 +1,25 @@
 import { RoostError, Semaphore } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
-import { elementIdOf, LEFTOVERS_WARNING, warningsIn, type JobEvent } from '../../protocol/index.ts'
+import {
+  elementIdOf,
+  LEFTOVERS_WARNING,
+  warningsIn,
+  type JobEvent,
+  type JobView,
+  type OutputStream,
+} from '../../protocol/index.ts'
 import { jobEvents, readingHeaders, reportInterruptions, unitName } from '../../client/index.ts'
 import { SetupProgress } from './setup-progress.ts'
+import { SharedStream } from './shared-stream.ts'
 import { UnitFollower, type FollowedJob, type FollowedUnit } from './unit-follower.ts'
 
 export interface WatchOptions {
   readonly label: boolean
+  /** Whether several units may print at once. If not, output without labels is copied as it arrives. */
+  readonly isShared: boolean
+  /** Whether stdout is a terminal. */
+  readonly isTerminal?: boolean
   /** Whether unit output is the command's result, and so is also printed with `--json`. */
   readonly record?: boolean
   /** Follows only the unit with this index. */
@@ -54,6 +66,11 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
   })
 }
 
+/** Returns whether several units print at once if a job, or only its units with index `unit`, are followed. */
+export function sharesOutput({ array, units }: Pick<JobView, 'array' | 'units'>, unit?: number): boolean {
+  return array !== undefined || (units.length > 1 && unit === undefined)
+}
+
 /**
  * The maximum number of units whose output is streamed at once. The others wait, and their output stays on their nodes.
  */
@@ -66,6 +83,7 @@ class UnitFollowers {
   readonly #units = new Map<string, UnitFollower>()
   readonly #closing = new AbortController()
   readonly #isGrouped: boolean
+  readonly #shared: Record<OutputStream, SharedStream> | undefined
   /** The attempts that have printed to stdout, and those that were retried, as `element.attempt`. */
   readonly #printed = new Set<string>()
   readonly #retried = new Set<string>()
@@ -73,6 +91,12 @@ class UnitFollowers {
   constructor(context: CommandContext, options: WatchOptions) {
     this.#options = options
     this.#isGrouped = options.items !== undefined && !options.label
+    const share = (stream: OutputStream): SharedStream =>
+      new SharedStream((bytes) => context.output.write(stream, bytes), {
+        hasProgressBars: stream === 'stderr' || options.isTerminal === true,
+      })
+    if (options.isShared && !options.label && !this.#isGrouped)
+      this.#shared = { stdout: share('stdout'), stderr: share('stderr') }
     this.#job = {
       context,
       signal: AbortSignal.any([options.signal, options.muted ?? options.signal, this.#closing.signal]),
@@ -119,7 +143,7 @@ class UnitFollowers {
   /** Waits for the rest of the output of a job that has ended. Returns an error if some is missing. */
   async done(id: string): Promise<RoostError | undefined> {
     this.#job.hasEnded = true
-    await Promise.all([...this.#units].map(([key, unit]) => unit.done.then(() => this.#retire(key, unit))))
+    await Promise.all([...this.#units].map(([key, unit]) => unit.flush().then(() => this.#retire(key, unit))))
     const { context, readError: cause } = this.#job
     if ([...this.#retried].some((attempt) => this.#printed.has(attempt)))
       context.output.progress(`stdout includes earlier attempts; \`roost logs ${id}\` prints only the last`)
@@ -147,7 +171,12 @@ class UnitFollowers {
     const known = this.#units.get(keyOf(about))
     if (known) return known
     const id = element === undefined ? about.id : elementIdOf(about.id, element)
-    const format = { label, record, name: element === undefined ? undefined : items?.[element - 1] }
+    const format = {
+      label,
+      record,
+      shared: this.#shared,
+      name: element === undefined ? undefined : items?.[element - 1],
+    }
     const earlier = this.#units.get(keyOf({ ...about, attempt: attempt - 1 }))
     const unit = new UnitFollower(this.#job, { ...about, id, format }, earlier)
     this.#units.set(keyOf(about), unit)

@@ -1,7 +1,7 @@
 import { z } from '@hono/zod-openapi'
 import type { CommandContext, Output, PlainRoutes } from '../../../overlay/contract/index.ts'
 import { asRoostError, requireScope, RoostError } from '../../../overlay/index.ts'
-import { loadLogs, watchJob } from '../results/index.ts'
+import { loadLogs, sharesOutput, watchJob } from '../results/index.ts'
 import { jobFileSchema } from '../../description/schema/index.ts'
 import { JOB_ACTIONS, READ_ACTION, type JobAction } from '../../protocol/index.ts'
 import { jobListQuerySchema, jobListSchema, jobSchema, whySchema, prospectSchema } from '../../service/http/index.ts'
@@ -212,8 +212,9 @@ async function streamLogs(client: CommandContext, name: string, query: LogsQuery
   }
   const context = { ...client, output: { ...client.output, write, progress, drained: () => reply.drained() } }
   if (follow) {
-    const { id } = await ownJob(client, name, query.unit)
-    const watching = watchJob(context, id, { ...unit, label, signal: client.signal })
+    const job = await ownJob(client, name, query.unit)
+    const isShared = sharesOutput(job, query.unit)
+    const watching = watchJob(context, job.id, { ...unit, label, isShared, signal: client.signal })
     reply.endWith(watching.then(({ readError }) => readError && Promise.reject(readError)))
   } else {
     const { logs } = await loadLogs()

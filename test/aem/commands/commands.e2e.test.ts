@@ -277,36 +277,36 @@ describe('a broken stream', () => {
 })
 
 describe('output', () => {
-  test('is buffered by line if it has a prefix', () => {
+  test('is buffered by line if it has a prefix', async () => {
     const { terminal } = scripted()
     const writer = new OutputWriter(terminal.context.output, { stream: 'stdout', unit: 3, label: true })
-    for (const text of ['on', 'e\ntw', 'o\n\nthr', 'ee']) writer.write(new TextEncoder().encode(text))
+    for (const text of ['on', 'e\ntw', 'o\n\nthr', 'ee']) await writer.write(new TextEncoder().encode(text))
     expect(terminal.stdout()).toBe('[3] one\n[3] two\n[3] \n')
-    writer.end()
+    await writer.end()
     expect(terminal.stdout()).toBe('[3] one\n[3] two\n[3] \n[3] three\n')
   })
 
-  test('passes through unchanged without a prefix', () => {
+  test('passes through unchanged without a prefix', async () => {
     const { terminal } = scripted()
     const writer = new OutputWriter(terminal.context.output, { stream: 'stderr', unit: 3, label: false })
-    writer.write(new TextEncoder().encode('no newline'))
+    await writer.write(new TextEncoder().encode('no newline'))
     expect(terminal.stderr()).toBe('no newline')
   })
 
-  test("includes each chunk's offset in JSON records", () => {
+  test("includes each chunk's offset in JSON records", async () => {
     const { terminal } = scripted()
     const writer = new OutputWriter(terminal.context.output, { stream: 'stdout', unit: 1, label: false, record: true })
-    for (const text of ['abc', 'de']) writer.write(new TextEncoder().encode(text))
+    for (const text of ['abc', 'de']) await writer.write(new TextEncoder().encode(text))
     expect(terminal.records).toEqual([
       { unit: 1, stream: 'stdout', offset: 0, base64: 'YWJj' },
       { unit: 1, stream: 'stdout', offset: 3, base64: 'ZGU=' },
     ])
   })
 
-  test('is split instead of buffered if a line is very long', () => {
+  test('is split instead of buffered if a line is very long', async () => {
     const { terminal } = scripted()
     const writer = new OutputWriter(terminal.context.output, { stream: 'stdout', unit: 0, label: true })
-    writer.write(new Uint8Array(200_000).fill(0x78))
+    await writer.write(new Uint8Array(200_000).fill(0x78))
     expect(terminal.stdout().split('\n').length).toBe(4)
   })
 })

@@ -29,7 +29,11 @@ describe('followed output', () => {
   type Event = readonly [seconds: number, type: string, fields?: object]
   type Log = (from: number, attempt: number) => AsyncIterable<string>
 
-  async function watch(events: readonly Event[], log: Log): Promise<{ text: string; code?: string; notes: string[] }> {
+  async function watch(
+    events: readonly Event[],
+    log: Log,
+    isShared = false,
+  ): Promise<{ text: string; code?: string; notes: string[] }> {
     const printed = { text: '', notes: [] as string[] }
     const unit = { unit: 0, attempt: 1, node: 'worker', reason: '', exit: { kind: 'exited', code: 0 } }
     const context = {
@@ -51,7 +55,7 @@ describe('followed output', () => {
         }
       },
     } as unknown as CommandContext
-    const { readError } = await settle(watchJob(context, 'job', { label: false, signal }))
+    const { readError } = await settle(watchJob(context, 'job', { label: false, isShared, signal }))
     return { ...printed, ...(readError && { code: readError.code }) }
   }
 
@@ -102,6 +106,27 @@ describe('followed output', () => {
       yield 'first last'.slice(from)
     }
     expect((await watch(endingAt(20, [1, 'unit-lost'], [2, 'unit-found']), slow)).text).toBe('first last')
+  })
+
+  test.each([
+    ['found again', [[8, 'unit-found']] as Event[], 'other\nfirst last\n'],
+    ['lost for good', [], 'other\nfirst'],
+  ])('keeps the line of a unit whole that is %s while another prints', async (_, found, expected) => {
+    const log: Log = async function* (from, attempt) {
+      if (attempt === 2) return yield 'other\n'
+      if (from > 0) return yield ' last\n'
+      yield 'first'
+      await reach(2)
+      throw new RoostError('PEER_UNREACHABLE', 'the worker is away')
+    }
+    const events: Event[] = [
+      [0, 'unit-started'],
+      [1, 'unit-lost'],
+      [4, 'unit-exited', { unit: 1, attempt: 2 }],
+      ...found,
+      [20, 'ended'],
+    ]
+    expect((await watch(events, log, true)).text).toBe(expected)
   })
 
   test('keeps attempts in order, and says that there were several', async () => {

@@ -76,7 +76,7 @@ describe('run', () => {
       },
     })
     const { id } = only(terminal.documents) as { id: string }
-    await watchJob(late.context, id, { label: false, signal: late.context.signal })
+    await watchJob(late.context, id, { label: false, isShared: false, signal: late.context.signal })
     expect({ asked, stdout: late.stdout() }).toEqual({ asked: ['stdout'], stdout: 'out\n' })
   })
 

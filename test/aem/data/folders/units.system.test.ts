@@ -16,7 +16,11 @@ beforeEach(() => void vi.stubEnv('XDG_CACHE_HOME', folderWith({})))
 async function runIn(node: MemberNode, directory: string, job: JobFields): Promise<{ id: string; stdout: string }> {
   const terminal = terminalAt(node)
   const { id } = await submitFromDirectory(terminal.context, { raw: { stage: { here: true }, ...job }, directory })
-  const { state, reason } = await watchJob(terminal.context, id, { label: false, signal: terminal.context.signal })
+  const { state, reason } = await watchJob(terminal.context, id, {
+    label: false,
+    isShared: false,
+    signal: terminal.context.signal,
+  })
   expect(state, `${reason} ${terminal.stderr()}`).toBe('done')
   return { id, stdout: terminal.stdout() }
 }
