@@ -48,7 +48,8 @@ export class DiskQuotas {
   async #isOverQuota(unit: Unit, quotaBytes: number): Promise<boolean> {
     const beganMs = performance.now()
     this.#dueMs.set(unit, Infinity)
-    const counting = bytesIn([unit.directory!.work, unit.directory!.tmp]).finally(() => this.#dueMs.delete(unit))
+    const { work, sandboxParents, tmp } = unit.directory!
+    const counting = bytesIn([sandboxParents.at(-1) ?? work, tmp]).finally(() => this.#dueMs.delete(unit))
     const leftBytes = quotaBytes - (await counting)
     const tookMs = performance.now() - beganMs
     const fullInMs = Math.min(leftBytes / WRITTEN_BYTES_PER_MS, SAMPLE_GAP_MS_MAX)

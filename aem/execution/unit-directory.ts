@@ -41,7 +41,7 @@ import { EXIT_RECORD_BLANK, readWrapperFailure } from './shim/index.ts'
 /**
  * The on-disk state of one unit:
  *
- * - `work` (the sandbox), `tmp`, `stdout`, `stderr` and `order`
+ * - `work` (the sandbox; see `NESTING` for a unit that is not isolated), `tmp`, `stdout`, `stderr` and `order`
  * - the shim's files (shim/shim.ts) and the peer files in `grid`
  * - `cgroup`, `confinement`, `etc-passwd`, `etc-group`, and `view`, the mount point for isolation
  * - `mounts`, the record of its mounted volumes (mounts/mount-record.ts)
@@ -54,14 +54,13 @@ import { EXIT_RECORD_BLANK, readWrapperFailure } from './shim/index.ts'
  */
 export class UnitDirectory {
   readonly path: string
-  readonly work: string
   readonly tmp: string
   readonly view: string
   readonly peers: PeersFiles
+  #work: string | undefined
 
   constructor(path: string) {
     this.path = path
-    this.work = join(path, 'work')
     this.tmp = join(path, 'tmp')
     this.view = join(path, 'view')
     this.peers = new PeersFiles(path)
@@ -71,10 +70,15 @@ export class UnitDirectory {
    * Creates a private directory with the order and preallocated exit files. Synchronous, because nothing waits for the
    * disk and the thread pool would triple the cost.
    */
-  static create(root: string, order: UnitOrder, name: string = order.unitId): UnitDirectory {
+  static create(
+    root: string,
+    order: UnitOrder,
+    { name = order.unitId, isNested = false }: DirectoryOptions = {},
+  ): UnitDirectory {
     const directory = new UnitDirectory(join(root, `${name}.${randomUUID().slice(0, 8)}`))
     mkdirSync(directory.path, PRIVATE_DIRECTORY)
     try {
+      if (isNested) mkdirSync(join(directory.path, NESTING), { ...PRIVATE_DIRECTORY, recursive: true })
       for (const path of [directory.work, directory.tmp]) mkdirSync(path, PRIVATE_DIRECTORY)
       const files = { order: orderText(order), exit: EXIT_RECORD_BLANK, usage: ACCOUNT_BLANK, stdout: '', stderr: '' }
       for (const [file, text] of Object.entries(files)) writeFileSync(directory.#file(file), text, PRIVATE)
@@ -96,6 +100,25 @@ export class UnitDirectory {
       if (parseUnitId(unitId)) found.push({ unitId, directory })
     }
     return found
+  }
+
+  /** Returns the directory that holds a sandbox. */
+  static ofSandbox(work: string): UnitDirectory {
+    const parent = dirname(work)
+    return new UnitDirectory(parent.endsWith(`/${NESTING}`) ? parent.slice(0, -NESTING.length - 1) : parent)
+  }
+
+  /** The sandbox. */
+  get work(): string {
+    this.#work ??= join(this.path, existsSync(this.#file(NESTING)) ? NESTING : '', 'work')
+    return this.#work
+  }
+
+  /** The directories that the unit reaches as `..`, `../..` and so on, if they hold nothing of roost's. */
+  get sandboxParents(): string[] {
+    const parents: string[] = []
+    for (let path = dirname(this.work); path.length > this.path.length; path = dirname(path)) parents.push(path)
+    return parents
   }
 
   /** The path at which the unit sees its sandbox. */
@@ -539,6 +562,19 @@ function removeEmpty(directory: string): void {
 const SIGNAL_BY_NUMBER: ReadonlyMap<number, string> = new Map(
   Object.entries(constants.signals).map(([name, number]) => [number, name.slice('SIG'.length)]),
 )
+
+/**
+ * The directories above the sandbox of a unit that is not isolated. They keep paths such as `../results` and
+ * `../../tmp` away from roost's files. scripts/shim.pl and scripts/reap.sh repeat this path.
+ */
+const NESTING = 'up/up/up'
+
+interface DirectoryOptions {
+  /** Default: the unit's id. */
+  readonly name?: string | undefined
+  /** Whether the sandbox is below `NESTING`. */
+  readonly isNested?: boolean
+}
 
 /** Replaces the unit id in the name of a runner's directory. */
 export const RUNNER_NAME = 'runner'

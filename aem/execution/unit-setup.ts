@@ -176,7 +176,10 @@ export class UnitSetup {
     if (unit.order.items) unit.order = await this.items.fillIn(unit.order, unit.order.items, unit.preparation.signal)
     const { order } = unit
     unit.confinement = this.#confinements.confine(order)
-    const directory = UnitDirectory.create(this.#dependencies.root, order, unit.runner && RUNNER_NAME)
+    const directory = UnitDirectory.create(this.#dependencies.root, order, {
+      name: unit.runner && RUNNER_NAME,
+      isNested: !unit.confinement,
+    })
     unit.directory = directory
     if (order.secrets) unit.secrets = await fetchSecrets(unit, { input: order.secrets, directory }, this.#dependencies)
     if (order.folder) await this.folders.prepare(unit)

@@ -3,7 +3,7 @@ import { mostOf, setupFailure, shorten, type UnitExit, type UnitId } from '../pr
 import type { Cgroup, OomKills } from './cgroup/index.ts'
 import type { BuildError } from './environments/index.ts'
 import { releaseFolderPath } from './folder-path/index.ts'
-import { warnOfHomeFiles } from './home-files.ts'
+import { warnOfStrayFiles } from './stray-files.ts'
 import { explainKernelKill } from './kernel-kills.ts'
 import { destroyTicket } from './kerberos/index.ts'
 import { blameSuspend } from './machine-sleep.ts'
@@ -45,7 +45,7 @@ export class UnitTeardown {
       })
     }
     exit = blameSuspend(explainKernelKill(exit, unit, this.#oomKills), unit)
-    warnOfHomeFiles(unit)
+    warnOfStrayFiles(unit)
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
     const memoryBytes = unit.memoryLimit?.killedAtBytes
     if (memoryBytes !== undefined) unit.usage = mostOf(unit.usage, { memoryBytes })

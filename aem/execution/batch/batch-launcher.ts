@@ -16,7 +16,7 @@ import type {
 } from '../../protocol/index.ts'
 import type { BackEnd } from '../back-end.ts'
 import { unitEnvironment } from '../environment.ts'
-import { warnOfHomeFiles } from '../home-files.ts'
+import { warnOfStrayFiles } from '../stray-files.ts'
 import { consolePrefix, type RunningUnit } from '../exec/index.ts'
 import { endPacking, resume, suspend, type Freezer } from '../suspension.ts'
 import { Remover } from '../system/index.ts'
@@ -428,7 +428,7 @@ export class BatchLauncher implements BackEnd {
     await unit.directory!.writeExit(exit).catch((cause: unknown) => {
       this.#dependencies.log.warn({ unit: unit.order.unitId, cause }, 'failed to record the exit status of a unit')
     })
-    warnOfHomeFiles(unit)
+    warnOfStrayFiles(unit)
     unit.ended.resolve()
     this.#dependencies.onExit(unit.order.unitId, exit)
   }

@@ -8,7 +8,7 @@ import { helperPath } from '../system/index.ts'
 /** What the isolators and roost's tools keep in a unit's view. */
 const OWN_PATHS = [CONTAINER_ROOT, '/image', '/staged', '/.old', '/run', '/var/tmp', '/tmp/script']
 /** A unit's home and spool, and the sandbox of a parent job, whose path marks that job's processes. */
-const UNIT_PATHS = /^\/tmp\/\.(home|roost)|\.[0-9a-f]{8}\/work(\/|$)/
+const UNIT_PATHS = /^\/tmp\/\.(home|roost)|\.[0-9a-f]{8}(\/up)*\/work(\/|$)/
 /** The files that tell the dynamic loader where libraries are. */
 const LOADER_FILES = ['/etc/ld.so.cache', '/etc/ld.so.preload']
 /** These limits leave room for the isolator's prefixes and arguments. */

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import { rmSync, symlinkSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { isInPlace, pathsOverlap, type UnitOrder } from '../../protocol/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { hasEnded, type Unit } from '../unit.ts'
@@ -34,7 +34,7 @@ export function releaseFolderPath(unit: Unit): void {
 /** Takes back the link of a unit that has survived a daemon restart. */
 export function rejoinFolderPath(unit: Unit, directory: UnitDirectory): void {
   const link = linkOf(unit.order, directory)
-  if (dirname(directory.visibleWork) === link) unit.folderLink = link
+  if (directory.visibleWork.startsWith(`${link}/`)) unit.folderLink = link
 }
 
 /**
@@ -62,7 +62,7 @@ function assignMountPoint({ order, confinement, environment }: Unit, directory: 
   if (path !== undefined) directory.writeVisibleWork(path)
 }
 
-/** A link serves one unit at a time. It leads to the sandbox's parent, so that `find "$PWD"` follows it. */
+/** A link serves one unit at a time. It leads to the unit's directory, so that `find "$PWD"` follows it. */
 function assignLink(unit: Unit, directory: UnitDirectory, others: Iterable<Unit>): void {
   if (unit.order.array) return
   const link = linkOf(unit.order, directory)
@@ -70,7 +70,7 @@ function assignLink(unit: Unit, directory: UnitDirectory, others: Iterable<Unit>
   rmSync(link, { force: true })
   symlinkSync(basename(directory.path), link)
   unit.folderLink = link
-  directory.writeVisibleWork(join(link, basename(directory.work)))
+  directory.writeVisibleWork(join(link, relative(directory.path, directory.work)))
 }
 
 /** The link is not in /tmp, where another user could take a path that built programs load libraries from. */

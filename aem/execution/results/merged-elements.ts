@@ -68,8 +68,7 @@ export function holdsMergedElements(unitId: UnitId, path: string): boolean {
 /** Translates an absolute path that a unit wrote down. It may have seen `work` at another path, or before a merge. */
 export function currentPath(path: string, work: string): string {
   if (!path.startsWith('/')) return path
-  const directory = dirname(work)
-  const { visibleWork } = new UnitDirectory(directory)
+  const { path: directory, visibleWork } = UnitDirectory.ofSandbox(work)
   if (`${path}/`.startsWith(`${visibleWork}/`)) return work + path.slice(visibleWork.length)
   if (basename(dirname(directory)) !== MERGED) return path
   const [original, name] = /^\/(?:.*?\/)?([^/]+_\d+\.\d+\.\d+|runner)\.[0-9a-f]{8}(?=\/)/.exec(path) ?? []

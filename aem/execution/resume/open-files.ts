@@ -1,5 +1,4 @@
 import { constants, lstatSync, readdirSync, readlinkSync, realpathSync, type Stats } from 'node:fs'
-import { dirname } from 'node:path'
 import { UnitDirectory } from '../unit-directory.ts'
 import { CLOCK_TICK_MS } from '../results/index.ts'
 
@@ -16,10 +15,10 @@ export class OpenFiles {
   #scannedAtMs = -Infinity
 
   constructor(work: string, listProcesses: () => readonly { readonly pid: number }[]) {
-    const { visibleWork, tmp } = new UnitDirectory(dirname(work))
+    const { visibleWork, tmp } = UnitDirectory.ofSandbox(work)
     const real = realpathSync(work)
     this.#roots = [work, visibleWork, real]
-    this.#tmpRoots = ['/tmp', tmp, new UnitDirectory(dirname(real)).tmp]
+    this.#tmpRoots = ['/tmp', tmp, UnitDirectory.ofSandbox(real).tmp]
     this.#listProcesses = listProcesses
   }
 

@@ -3,7 +3,7 @@ import type { InputRestorer, UnitFolders } from '../folders/index.ts'
 import { amendBaseline, renewBaseline } from '../results/index.ts'
 import { listOutputs } from '../staging/index.ts'
 import { HOME_NAME } from '../environment.ts'
-import { warnOfHomeFiles } from '../home-files.ts'
+import { warnOfFilesBeside, warnOfHomeFiles } from '../stray-files.ts'
 import type { Unit } from '../unit.ts'
 import { readAt, type ExitRecord } from './journal-file.ts'
 import { ReusedTree } from './reused-tree.ts'
@@ -47,6 +47,7 @@ export class ReusedSandbox {
     if (tmp.inputs.length > 0) throw new Error('the temporary directory has lost an entry')
     if (tmp.found.some(({ name }) => name.startsWith(HOME_NAME)) && warnOfHomeFiles(this.#unit))
       throw new Error('the home directory has files')
+    if (warnOfFilesBeside(this.#unit)) throw new Error('there are files beside the sandbox')
     const logBytes = [fstatSync(this.#logs[0]).size, fstatSync(this.#logs[1]).size] as const
     const { entries, contents } = this.work.read(work, ELEMENT_BYTES_MAX - logBytes[0] - logBytes[1])
     const written = this.#logs.map((fd, at) => ({ fd, bytes: logBytes[at]! })).filter(({ bytes }) => bytes > 0)

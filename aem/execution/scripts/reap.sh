@@ -16,7 +16,8 @@ find_processes() {
   if [ "$members" ]; then
     while read -r pid; do pids="$pids $pid"; done <"$members"
   elif [ -e /proc/self/stat ]; then
-    marked=" $(cd /proc && grep -lszxF "ROOST_SANDBOX=$dir/work" [0-9]*/environ | tr '\n' ' ')"
+    marked=" $(cd /proc && grep -lszxF -e "ROOST_SANDBOX=$dir/work" -e "ROOST_SANDBOX=$dir/up/up/up/work" [0-9]*/environ |
+      tr '\n' ' ')"
     for file in /proc/[0-9]*/stat; do
       read -r stat <"$file" || continue
       pid=${stat%% *}

@@ -111,9 +111,9 @@ sub bits_of { my $bits = ''; vec($bits, fileno $_, 1) = 1 for @_; $bits }
 
 # Processes started by `roost exec` are not descendants of the shim, so they are found by their environment.
 sub find_exec_sessions {
-  my $entry = "\0ROOST_SANDBOX=$_[0]/work\0";
+  my $entry = qr{\0ROOST_SANDBOX=\Q$_[0]\E(?:/up/up/up)?/work\0};
   opendir my $proc, '/proc';
-  grep { /^\d+$/ && index("\0" . read_file("/proc/$_/environ"), $entry) >= 0 } readdir $proc;
+  grep { /^\d+$/ && ("\0" . read_file("/proc/$_/environ")) =~ $entry } readdir $proc;
 }
 
 # Lists the unit's processes, parents first. Orphans are included, because the shim is their subreaper.

@@ -10,7 +10,7 @@ const LINKS_COUNT_MAX = 40
 export async function resolveOutput(sandbox: string, name: string): Promise<string | undefined> {
   const file = await resolveWithin(sandbox, name)
   if (file !== undefined) return file
-  const { work, visibleWork } = new UnitDirectory(dirname(sandbox))
+  const { work, visibleWork } = UnitDirectory.ofSandbox(sandbox)
   if (work !== sandbox || visibleWork === work) return undefined
   let current = name
   for (let count = 0; count < LINKS_COUNT_MAX && isSafeName(current); count++) {

@@ -1,4 +1,4 @@
-import { statSync, writeFileSync } from 'node:fs'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { HostCapabilities } from '../../../aem/execution/index.ts'
@@ -77,4 +77,18 @@ test('files left in HOME are named once, except caches and settings', async () =
   expect(text(started, order.unitId, 'stderr').match(/not fetched: .*/g)).toEqual([
     'not fetched: ~/out/model.pt, ~/.runs/log',
   ])
+})
+
+test.each([{ folder }, {}])("files beside the sandbox are named once, and are none of roost's: %j", async (changes) => {
+  const started = startWithCaches()
+  const names = 'results baseline stdout stderr exit tmp log order usage grid lease verdict confinement'
+  const script = `set -e; for up in .. ../.. ../../..; do for name in ${names}; do mkdir $up/$name; done; done
+    echo 1 >../results/a.txt; (cd ../..; echo 2 >b.txt); echo ok`
+  const order = orderFor(script, changes)
+  await run(started, order)
+  await startLauncher({ root: started.root }).launcher.recover()
+  const stderr = text(started, order.unitId, 'stderr')
+  expect(text(started, order.unitId)).toBe('ok\n')
+  expect(stderr.match(/not fetched: .*/g)).toEqual(['not fetched: ../results/a.txt, ../../b.txt'])
+  expect(readFileSync(join(/`\.\.` is (.+) on /.exec(stderr)![1]!, 'results/a.txt'), 'utf8')).toBe('1\n')
 })

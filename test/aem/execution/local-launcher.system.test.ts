@@ -119,7 +119,7 @@ describe('limits', () => {
   test('oversized output is rotated while the unit keeps writing', async () => {
     const started = startLauncher()
     const order = orderFor(
-      'yes | head -c 3000000; while [ "$(head -c 1 ../stdout)" = y ]; do sleep 0.05; done; echo end',
+      'yes | head -c 3000000; while [ "$(head -c 1 ../../../../stdout)" = y ]; do sleep 0.05; done; echo end',
     )
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
     expect(text(started, order.unitId, 'stdout').slice(2_999_998)).toBe('y\nend\n')

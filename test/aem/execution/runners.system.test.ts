@@ -42,6 +42,14 @@ describe.each([{ name: 'no isolation', isolator: undefined }, ...isolators])('ru
     expect(text(started, id(2), 'stderr')).toBe('')
   })
 
+  if (!isolator)
+    test('only an element that writes beside its sandbox is warned of it', async () => {
+      const { run, id, started, output } = await open(['true', 'mkdir ../results; touch ../results/a', 'ls ..'])
+      for (const index of [1, 2, 3]) expect(await run(index)).toEqual({ kind: 'exited', code: 0 })
+      const warnings = [1, 2, 3].map((index) => text(started, id(index), 'stderr').match(/not fetched: .*/g))
+      expect([warnings, output(3)]).toEqual([[null, ['not fetched: ../results/a'], null], 'work\n'])
+    })
+
   const inputs = (count: number) =>
     Array.from({ length: count }, (_, at) => ({ name: `in/${at}`, bytes: 5, sha256: hash('sha256', 'input') }))
 

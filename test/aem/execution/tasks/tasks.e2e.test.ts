@@ -30,7 +30,7 @@ test('the command runs once, shares its files and secrets with remote tasks, and
     '--secret=TOKEN',
     `mkdir sub && cd sub && echo made >file && export HEADER="Bearer $TOKEN"
     srun sh -c 'echo "$(cat "$0") $ROOST_INDEX $HEADER $1" >out-$SLURM_PROCID; echo $SLURM_PROCID >both
-      ! grep -rlF -D skip "$TOKEN" "$ROOST_SANDBOX/../spool" 2>/dev/null' "$PWD/file" "$TOKEN"
+      ! grep -rlF -D skip "$TOKEN" "$ROOST_SANDBOX/../../../../spool" 2>/dev/null' "$PWD/file" "$TOKEN"
     cat out-* both both.node-1; scontrol show hostnames; squeue; exit 3`,
   )
   const made = [0, 1].map((unit) => `made ${unit} Bearer ${SECRET} ${SECRET}\n`).join('')
@@ -112,7 +112,7 @@ test('a requeued script finds the files of all its tasks on every node, even if 
 test('a remote task gets TERM and time to finish if only its own unit is stopped', async () => {
   const task = `[ $SLURM_PROCID = 1 ] || exit 0
     trap 'sleep 1; touch "$FLAGS/finished"; exit' TERM
-    read -r group _ <"$ROOST_SANDBOX/../group"; kill -TERM -$group; sleep 300 & wait`
+    read -r group _ <"$ROOST_SANDBOX/../../../../group"; kill -TERM -$group; sleep 300 & wait`
   const { stdout } = await run('--grace=1s', `--env=TASK=${task}`, 'srun sh -c "$TASK" && echo carried on')
   expect([existsSync(join(flags, 'finished')), stdout]).toEqual([true, ''])
 })
