@@ -1,14 +1,7 @@
 import { RoostError, Semaphore } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
-import {
-  elementIdOf,
-  LEFTOVERS_WARNING,
-  warningsIn,
-  type JobEvent,
-  type JobView,
-  type OutputStream,
-} from '../../protocol/index.ts'
+import { elementIdOf, LEFTOVERS_WARNING, warningsIn, type JobEvent, type OutputStream } from '../../protocol/index.ts'
 import { jobEvents, readingHeaders, reportInterruptions, unitName } from '../../client/index.ts'
 import { SetupProgress } from './setup-progress.ts'
 import { SharedStream } from './shared-stream.ts'
@@ -67,7 +60,10 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
 }
 
 /** Returns whether several units print at once if a job, or only its units with index `unit`, are followed. */
-export function sharesOutput({ array, units }: Pick<JobView, 'array' | 'units'>, unit?: number): boolean {
+export function sharesOutput(
+  { array, units }: { readonly array?: unknown; readonly units: readonly unknown[] },
+  unit?: number,
+): boolean {
   return array !== undefined || (units.length > 1 && unit === undefined)
 }
 

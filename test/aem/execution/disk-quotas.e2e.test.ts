@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { DiskQuotas } from '../../../aem/execution/disk-quotas.ts'
+import { UnitDirectory } from '../../../aem/execution/unit-directory.ts'
 import type { Unit } from '../../../aem/execution/unit.ts'
 import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 
@@ -41,9 +42,9 @@ test.each([
 })
 
 test('finishes a slow measurement and does not start it twice', async () => {
-  const work = temporaryDirectory()
-  writeFileSync(join(work, 'a'), randomBytes(4 * MIB))
-  const unit = { state: 'running', order: { limits }, directory: { work, tmp: temporaryDirectory() } } as Unit
+  const directory = UnitDirectory.create(temporaryDirectory(), orderFor('true'))
+  writeFileSync(join(directory.work, 'a'), randomBytes(4 * MIB))
+  const unit = { state: 'running', order: { limits }, directory } as Unit
   const slow = temporaryDirectory()
   const [gate, runs] = [join(slow, 'gate'), join(slow, 'runs')]
   const du = `#!/bin/sh\necho >>${runs}\nuntil [ -e ${gate} ]; do sleep 0.02; done\nPATH='${process.env['PATH']}' exec du "$@"`
