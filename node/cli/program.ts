@@ -142,7 +142,10 @@ export function createProgram(session: Session): Command {
     .argument('[ticket]', 'the ticket printed by `roost invite` (default: $ROOST_TICKET)')
     .addOption(clientOption())
     .addOption(bootOption())
-    .option('--via <account>', 'use the daemon that this Unix user shares, instead of starting one')
+    .option(
+      '--via <account>',
+      'use the daemon that this Unix user shares, instead of starting one; they can see your secrets',
+    )
     .option('--ticket-file <file>', 'read the ticket from a file (`-` reads standard input)')
     .addOption(setting('name', '<name>'))
     .addOption(setting('listen', '<addresses>'))

@@ -98,6 +98,23 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
   }
 }
 
+/**
+ * Returns the first of these settings that the user has made, as a variable's name or as `KEY in FILE`. The system's
+ * file does not count, because it applies to every user of the machine.
+ */
+export async function findOwnSetting(
+  keys: readonly SettingKey[],
+  { env, configFile }: Pick<SettingsSources, 'env' | 'configFile'>,
+): Promise<string | undefined> {
+  const texts = textsFromEnvironment(env)
+  const variable = keys.find((key) => key in texts)
+  if (variable) return SETTING_KEYS[variable].env
+  const file = configFile ?? defaultPaths(env).configFiles[0]!
+  const [layer] = await readFiles([resolve(file)].filter(existsSync), true, {})
+  const key = keys.find((one) => layer?.[one] !== undefined)
+  return key && `${key} in ${file}`
+}
+
 /** Puts a context's own settings before the shared ones, without those that two daemons cannot share. */
 async function contextLayers(context: Context, shared: readonly Layer[], sources: SettingsSources): Promise<Layer[]> {
   const data = contextDataDir(context, sources.env)
@@ -112,7 +129,7 @@ async function contextLayers(context: Context, shared: readonly Layer[], sources
 async function readFiles(
   files: readonly string[],
   optional: boolean,
-  { warn, salvages }: SettingsSources,
+  { warn, salvages }: Pick<SettingsSources, 'warn' | 'salvages'>,
 ): Promise<Layer[]> {
   if (files.length === 0) return []
   const { readConfigFile } = await import('./file.ts')

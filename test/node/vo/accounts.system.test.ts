@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { socketFetch } from '../../../node/client/index.ts'
 import { until } from '../../support/machine.ts'
-import { NO_OWNERS, OwnersGrid, type Owner } from '../../support/owners.ts'
+import { NO_OWNERS, OwnersGrid, type Owner, type OwnerOptions } from '../../support/owners.ts'
 
 describe.skipIf(NO_OWNERS)('one person on several machines, and several people on one', { timeout: 240_000 }, () => {
   let grid: OwnersGrid
@@ -162,5 +162,29 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
     expect((await alice.ask('/vo/members')).nodes).toContainEqual(
       expect.objectContaining({ name: 'kiosk-pc', state: 'revoked' }),
     )
+  })
+
+  test("without --via, the inviter's daemon is used only by a user who asks for none of their own", async () => {
+    await ok(alice, 'node', 'guests', 'on')
+    const unset = { ...settings, ROOST_NAME: '', ROOST_PORT: '', ROOST_LISTEN: '' }
+    const joinAs = async (name: string, options: OwnerOptions) => {
+      const user = await grid.user(name, options)
+      const { status, stderr } = await user.run('join', (await alice.json('invite')).ticket)
+      expect(status, stderr).toBe(0)
+      const isGuest = existsSync(join(user.dataDir, 'shared-daemon.json'))
+      await ok(user, 'leave')
+      return { isGuest, stderr }
+    }
+    for (const [name, options, isGuest, note] of [
+      ['dora', { settings }, false, 'because you set ROOST_PORT'],
+      [
+        'erik',
+        { settings: unset, config: 'port: 0\nlisten: [127.0.0.1]\nname: erik\n' },
+        false,
+        'because you set port in',
+      ],
+      ['finn', { settings: unset }, true, 'alice can see the files, secrets and volume keys'],
+    ] as const)
+      expect(await joinAs(name, options)).toEqual({ isGuest, stderr: expect.stringContaining(note) })
   })
 })

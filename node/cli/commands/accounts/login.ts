@@ -22,7 +22,7 @@ import { get, send } from '../../request.ts'
 import type { Session } from '../../session.ts'
 import { clearPendingJoin } from '../pending-join.ts'
 import { LOGGED_OUT } from './sessions.ts'
-import { chooseSharedDaemon, type SharedDaemon } from './shared-daemon.ts'
+import { acceptsSharedDaemon, chooseSharedDaemon, guestTermsText, type SharedDaemon } from './shared-daemon.ts'
 import { openSshKey } from './ssh-signer.ts'
 
 const REPLY_BYTES_MAX = 16_384
@@ -80,9 +80,13 @@ export async function enterGrid(session: Session, { ticket, flags, isJoin, start
     return isOtherGrid || (ticket && !ticket.isLogin) ? start() : logInAsOwner(session, { ticket, flags, isJoin })
 
   const { daemon, others = [] } = wantsDaemon ? {} : await chooseSharedDaemon(session, { ticket, via, chosen })
-  if (daemon) return enterAsGuest(session, daemon, { ticket, flags, isJoin })
-  // Any user can offer a daemon, so this must not keep a machine from joining.
-  if (others.length > 0 && isJoin)
+  if (daemon) {
+    // Without a ticket, the user cannot start a daemon instead.
+    const hasChoice = ticket && via === undefined && !chosen
+    if (!hasChoice || (await acceptsSharedDaemon(session, daemon)))
+      return enterAsGuest(session, daemon, { ticket, flags, isJoin })
+  } else if (others.length > 0 && isJoin)
+    // Any user can offer a daemon, so this must not keep a machine from joining.
     session.output.progress(
       `starting your own daemon, although ${others.join(' and ')} shares one; --via would use that`,
       'warning',
@@ -142,6 +146,7 @@ async function enterAsGuest(
   const member = current ?? (await (ticket && !ticket.isLogin ? joinAsGuest(session, daemon, ticket) : logIn()))
   await rememberDaemon(session, daemon)
   reportLogin(session, member, grid, { isNew: !current, via: account })
+  session.output.progress(`you are a guest: ${guestTermsText(account)}; stop with \`roost leave\``, 'warning')
 }
 
 /** Has the ticket or an SSH key sign a new key, and passes the result to `use`. `node` is a local node of the grid. */

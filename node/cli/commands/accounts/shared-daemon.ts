@@ -7,7 +7,9 @@ import {
   type SharedDaemonHello,
   type Ticket,
 } from '../../../../overlay/index.ts'
+import { ask } from '../../../../lib/terminal/index.ts'
 import { socketFetch } from '../../../client/index.ts'
+import { findOwnSetting, type SettingKey } from '../../../config/index.ts'
 import { listSharedSockets, sharedSocketName, type ChosenDaemon, type SharedSocket } from '../../../data/index.ts'
 import { createCrypto, generateKey } from '../../../keys/index.ts'
 import type { SharingReport } from '../../../api/index.ts'
@@ -18,6 +20,19 @@ import type { Session } from '../../session.ts'
 const HELLO_MS = 10_000
 const HELLO_BYTES_MAX = 4_096
 const SOCKETS_PER_ACCOUNT_MAX = 32
+
+/** The settings that ask for a daemon of one's own. */
+const DAEMON_SETTINGS: readonly SettingKey[] = [
+  'port',
+  'listen',
+  'name',
+  'announce',
+  'connect',
+  'mdns',
+  'availability',
+  'api-port',
+  'labels',
+]
 
 export type SharedDaemon = ChosenDaemon & SharedDaemonHello
 
@@ -86,6 +101,32 @@ export async function chooseSharedDaemon(
       },
     )
   return { daemon: trusted[0], others: [...new Set(daemons.map(({ account }) => account))] }
+}
+
+/**
+ * Decides whether to use a shared daemon that the user has not named, instead of starting their own. Their settings
+ * decide first, and then their answer on a terminal. A script gets the shared daemon.
+ */
+export async function acceptsSharedDaemon(
+  { host: { env }, globals, output, signal }: Session,
+  { account }: SharedDaemon,
+): Promise<boolean> {
+  const setting = await findOwnSetting(DAEMON_SETTINGS, { env, configFile: globals.config })
+  if (setting !== undefined) {
+    output.progress(`starting your own daemon, because you set ${setting}; \`--via ${account}\` would use a shared one`)
+    return false
+  }
+  if (output.json || !process.stdin.isTTY || !process.stderr.isTTY) return true
+  const question = `${account} shares a daemon on this machine. If you use it, ${guestTermsText(account)}.\nUse it instead of starting your own? [y/N] `
+  const answer = await ask(question, signal).catch((cause: unknown) => {
+    throw new RoostError('CANCELLED', 'interrupted before joining', { cause })
+  })
+  return /^y(es)?$/i.test(answer)
+}
+
+/** Says what being a guest of this account's daemon means. */
+export function guestTermsText(account: string): string {
+  return `no daemon of your own runs, and ${account} can see the files, secrets and volume keys that you send`
 }
 
 /** Returns the daemon behind a socket, or nothing if it does not prove that it listens there. */
