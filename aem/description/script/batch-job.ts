@@ -35,7 +35,7 @@ export function setBatchJob(
   if (!draft.has('grace')) draft.setDefault(['grace'], GRACE_SECONDS)
   const need = modulesLoadedBy(text)
   if (need.length > 0 && !draft.has('modules')) draft.setDefault(['modules'], { need })
-  if (batch.exported) exportVariables(draft, batch.exported, invocation, batch.exported.origin)
+  if (batch.exported) exportVariables(draft, batch.exported, invocation, batch.exported.origin, text)
   const before: string[] = []
   const paths = enterDirectory(draft, batch, invocation, before)
   before.push(...mapVariables(draft, invocation, paths), ...batch.before)

@@ -23,12 +23,21 @@ const SESSION_NAMES = anyOf(`
   (SSH|GPG|XDG|DBUS|WAYLAND|GNOME|KDE|GTK|GDM|QT|VTE|VSCODE|ITERM|KITTY|XPC|WSL|SUDO|SYSTEMD|NPM|COREPACK)_.* KRB5CCNAME MOTD_SHOWN
   INVOCATION_ID JOURNAL_STREAM (HTTPS?|FTP|ALL|NO)_PROXY LD_PRELOAD .*_VISIBLE_DEVICES LMOD_.* MODULE(PATH.*|SHOME|S_.*)
   .*(SSL_CERT_(FILE|DIR)|CA_BUNDLE|CA_CERTS|CAINFO) LOADEDMODULES (ROOST|SLURMD?|SBATCH|PBS|SGE|LSB|PMIX?)_.*`)
+/** The session's variables whose names scripts also use for their own parameters, and that a node does not set. */
+const PARAMETER_NAMES = /^(USERNAME|HOST|MAIL|TE?MP|ENV|PROMPT.*|LANG|LANGUAGE|COLUMNS|LINES|[A-Z]?[a-z]+)$/
 /** Variables that locate the submitter's software. They would hide that of a container or a built environment. */
 const SOFTWARE_NAMES = anyOf(
   'PATH LD_LIBRARY_PATH PYTHONPATH PYTHONHOME VIRTUAL_ENV.* (CONDA|MAMBA)_.* (JAVA|CUDA)_HOME',
 )
 const SECRET_NAMES =
   /SECRET|PASSW|PASSPHRASE|CREDENTIAL|PRIVATE|COOKIE|WEBHOOK|CONNECTION_STRING|(TOKEN|KEY|PASS)\d*(_|$)|(^|_)(KEYS|PWD?|PAT|PIN|AUTH|AUTHORIZATION|BEARER|CREDS?|DSN|JWT|SESSION)(_|$)/i
+/** The names among those that usually hold a label. A key or a session token is longer than `LABEL` allows. */
+const LABEL_NAMES = anyOf(
+  'SESSION(_(NAME|LABEL|NUM|NUMBER|DATE))? (SORT|GROUP|JOIN|MERGE|INDEX|PARTITION|PRIMARY)_KEYS?',
+)
+const LABEL = /^[\w.,-]{1,15}$/
+/** Values that are no credential under any name. */
+const SWITCH = /^(\d{0,2}|true|false|yes|no|on|off)$/i
 const SECRET_VALUES = [
   /:\/\/[^\s/]+@|-----BEGIN |\b(password|pwd|secret|token|key|sig)"?[=:]|\bBearer /i,
   /^(gh[opsu]_|github_pat_|glpat-|hf_|sk[-_]|xox.-|AKIA|eyJ)[\w.-]{12}/,
@@ -37,10 +46,17 @@ const SECRET_VALUES = [
 
 /**
  * Adds the submitter's variables to a job, and notes which are sent. A variable that looks like a credential is sent
- * only if it is named, and then as a secret. Call it once the job's own `env` and `secrets` are set, which it keeps.
+ * only if the request names it or `code` reads it, and then as a secret. Call it once the job's own `env` and `secrets`
+ * are set, which it keeps.
  */
-export function exportVariables(draft: Draft, request: ExportRequest, invocation: ReadOptions, origin: Origin): void {
-  const { env, overrides = {} } = invocation
+export function exportVariables(
+  draft: Draft,
+  request: ExportRequest,
+  invocation: ReadOptions,
+  origin: Origin,
+  code = '',
+): void {
+  const { env, overrides = {}, args = [] } = invocation
   const secrets = new Set([draft.get(['secrets']), overrides['secrets']].flat())
   const named = new Map([
     ...request.names.map((name) => [name, env?.[name]] as const),
@@ -55,17 +71,24 @@ export function exportVariables(draft: Draft, request: ExportRequest, invocation
   }
   if (!request.all) return
   const hasOwnSoftware = ['container', 'env-from'].some((field) => draft.has(field) || field in overrides)
+  const lines = [code.replaceAll(/^[ \t]*#.*/gm, ''), ...args].join('\n')
+  const isOfSession = (name: string): boolean =>
+    SESSION_NAMES.test(name) && !(PARAMETER_NAMES.test(name) && readsVariable(lines, name))
   const inherited = Object.entries(env ?? {})
     .flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }]))
     .filter(
-      ({ name }) =>
-        /^[A-Za-z]\w*$/.test(name) && !SESSION_NAMES.test(name) && !(hasOwnSoftware && SOFTWARE_NAMES.test(name)),
+      ({ name }) => /^[A-Za-z]\w*$/.test(name) && !isOfSession(name) && !(hasOwnSoftware && SOFTWARE_NAMES.test(name)),
     )
     .filter(({ name }) => !named.has(name) && !secrets.has(name) && draft.get(['env', name]) === undefined)
     .toSorted((one, other) => (one.name < other.name ? -1 : 1))
-  const { sent = [], withheld = [] } = Object.groupBy(inherited, ({ name, value }) =>
-    looksSecret(name, value) ? 'withheld' : 'sent',
+  const {
+    sent = [],
+    used = [],
+    withheld = [],
+  } = Object.groupBy(inherited, ({ name, value }) =>
+    !looksSecret(name, value) ? 'sent' : readsVariable(lines, name) ? 'used' : 'withheld',
   )
+  for (const { name, value } of used) draft.addSecret(name, value, origin)
   let charsLeft = INHERITED_CHARS_MAX
   for (const { name, value } of sent) {
     const chars = name.length + value.length
@@ -76,12 +99,20 @@ export function exportVariables(draft: Draft, request: ExportRequest, invocation
     }
   }
   if (sent.length > 0) draft.inform(`exporting ${countText(sent.length, 'variable')}: ${namesText(sent)}`)
+  if (used.length > 0) draft.inform(`sending as secrets, because the script reads them: ${namesText(used)}`)
   if (withheld.length > 0)
     draft.inform(`not exporting possible credentials: ${namesText(withheld)}; send one with --secret NAME`)
 }
 
+/** Recognises `$NAME`, `${NAME`, `((NAME`, and look-ups such as `environ["NAME"]`, `$ENV{NAME}` or `printenv NAME`. */
+function readsVariable(code: string, name: string): boolean {
+  const before = /\$(\{[#!]?)?|\(\([^)\n]{0,200}\b|(env|ENV|Env)(iron|IRON)?(\.get|\.fetch)?[.([{"'\\]{1,4}|printenv +/
+  return code.includes(name) && new RegExp(`(${before.source})${name}\\b`).test(code)
+}
+
 function looksSecret(name: string, value: string): boolean {
-  return SECRET_NAMES.test(name) || SECRET_VALUES.some((pattern) => pattern.test(value))
+  const isHarmless = SWITCH.test(value) || (LABEL_NAMES.test(name) && LABEL.test(value))
+  return (SECRET_NAMES.test(name) && !isHarmless) || SECRET_VALUES.some((pattern) => pattern.test(value))
 }
 
 function namesText(variables: readonly { readonly name: string }[]): string {

@@ -141,6 +141,38 @@ describe('exported variables', () => {
     expect(job.remarks).toEqual(['exporting 1 variable: SEED', expect.stringContaining('DB, HF_TOKEN')])
   })
 
+  test.each([
+    'echo $NAME',
+    'echo "${NAME:-none}"',
+    'echo $((1 + NAME))',
+    'printenv NAME',
+    `python3 -c 'import os; os.environ["NAME"]'`,
+    `python3 -c "import os; os.environ.get('NAME')"`,
+    `Rscript -e 'Sys.getenv("NAME")'`,
+    `perl -e 'print $ENV{NAME}'`,
+    'node -p process.env.NAME',
+  ])('include what the script reads with %s', (line) => {
+    const given = { KEY: 'hidden1', PASS: 'hidden2', DB: env.DB, TEMP: '300', PROMPT: 'a cat', lines: '5' }
+    const body = Object.keys(given).map((name) => line.replace('NAME', name))
+    const job = read('-t 1', { env: { ...given, HF_TOKEN: 'hidden3' } }, body.join('\n'))
+    expect(job.secrets).toEqual({ KEY: 'hidden1', PASS: 'hidden2', DB: env.DB })
+    expect(job.description.env).toEqual({ TEMP: '300', PROMPT: 'a cat', lines: '5' })
+    expect(JSON.stringify(job.raw)).not.toContain('hidden')
+  })
+
+  test('leave out what the script only mentions, and what the node sets', () => {
+    const body = '# needs no $HF_TOKEN\nunset HF_TOKEN; echo DB $DB_NAME $HOME $DISPLAY'
+    const job = read('-t 1', { env: { ...env, HOME: '/home/u' } }, body)
+    expect(job.secrets ?? {}).toEqual({})
+    expect(job.description.env).toEqual({ SEED: '7', CODE: 'hidden3' })
+  })
+
+  test('are judged by value as well as by name', () => {
+    const plain = { SESSION: 'ses-01', SORT_KEY: 'name', PASS: '2', USE_AUTH: 'false' }
+    const secret = { DB_PASS: 'hunter2', API_KEY: 'abc', PIN: '1234', SESSION_NAME: 'x'.repeat(16) }
+    expect(read('-t 1', { env: { ...plain, ...secret } }).description.env).toEqual(plain)
+  })
+
   test('send a named credential as a secret', () => {
     const job = read('-t 1', { env, sbatch: ['--export=HF_TOKEN,A=1,API_KEY=hidden4'] })
     expect(job.secrets).toEqual({ HF_TOKEN: 'hidden1', API_KEY: 'hidden4' })
