@@ -112,7 +112,11 @@ export class JobRow {
     if (this.#state === 'suspended' && this.listed.interruption === 'frozen') return 'Frozen'
     if (!this.isPending) return END_REASONS[await this.state()] ?? 'None'
     if (this.#state === 'matched' || this.#state === 'staging-in') return 'None'
-    const { held, awaited = {}, isEligible, array } = 'units' in this.listed ? this.listed : await this.job()
+    const job = 'units' in this.listed ? this.listed : await this.job()
+    // An element that has never started waits for what its array waits for.
+    const waiting =
+      parseElementId(job.id) && job.attempt === 0 ? await findJob(this.#listing.context, submittedIdOf(job.id)) : job
+    const { held, awaited = {}, isEligible, array } = waiting
     if (held) return 'JobHeldUser'
     const description = await this.description()
     if (description?.after?.some(({ job }) => !(job in awaited))) return 'Dependency'

@@ -96,6 +96,7 @@ const FIELDS: ListFields<Line> = {
   Comment: [14, ofJob((row) => row.listed.labels['comment'])],
   CPUTime: [10, ofBoth((row) => allocatedTime(row, longDuration))],
   CPUTimeRAW: [10, ofBoth((row) => allocatedTime(row, (ms) => String(ms / 1_000)))],
+  DerivedExitCode: [15, ofJob(async (row) => ((await wasStopped(row)) ? '0:0' : row.exitCode()))],
   Elapsed: [10, async ({ row }) => longDuration((await row.times()).elapsedMs)],
   ElapsedRaw: [10, async ({ row }) => Math.floor((await row.times()).elapsedMs / 1_000)],
   End: [19, async ({ row }) => timestamp((await row.times()).endMs)],

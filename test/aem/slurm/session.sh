@@ -57,6 +57,7 @@ show squeue -n running -O Name,State:.9,NumCPUs:3
 squeue --noheader --format='%i %t' --job "$running,$dependent,$ok" | sort -k2
 squeue --noheader -o '%i %t' -t all -u "$USER" -S j,t
 squeue -h --format '%i %t %M' -S j | sed 's/ R [0-9]:[0-9][0-9]$/ R M:SS/'
+squeue -h -j "${held}_2" -o %r
 show squeue -j 999
 show sacct -o JobID,State,NodeList --parsable2 -j "$array" -j "$held"
 show sacct -X --noheader --format=jobid,state%20 --job "$ok,$bad,$running"
@@ -64,6 +65,7 @@ show sacct -X --parsable2 --clusters all --noheader --format=JobIdRaw,State --st
 show sacct -n -j "$ok,$bad" --format JobIDRaw,State,ExitCode -P -S 1970-01-01
 show sacct -X -j "$bad"
 show sacct -j "$bad" -o jobname%3,user,state%-7,nnodes,ncpus,ntasks,reqmem
+show sacct -j "$ok" -o State,DerivedExitCode
 show sacct -j 999 -bp
 scontrol show jobid -dd "$running" | grep -oE '\b(JobId|JobName|UserId|JobState|TimeLimit|NodeList|NumNodes|NumCPUs|MinMemoryNode)=\S*'
 
