@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { resolve } from 'node:path'
 import { hc } from 'hono/client'
 import { loadSubmitJob, type Job, type JobAction, type JobApp, type JobList, type SubmitReply } from './aem/index.ts'
@@ -139,7 +140,10 @@ export interface RoostClient extends FileBytes {
 export async function connect(options: ConnectOptions = {}): Promise<RoostClient> {
   const selected = selectContext({ data: options.dataDir, context: options.context }, process.env)
   const settings = await loadSettings({ context: selected, flags: {}, env: process.env, pluginNames: [] })
-  const { dataDir = settings.dataDir, userDir = settings.userDir, signal = new AbortController().signal } = options
+  const { dataDir = settings.dataDir, userDir = settings.userDir } = options
+  // Every request in flight listens to this signal. The caller's own keeps its limit.
+  const signal = AbortSignal.any(options.signal ? [options.signal] : [])
+  setMaxListeners(0, signal)
   const connection = { userDir, env: process.env, signal, unreachableHint: 'start it: `roost up`' }
   const byToken = tokenFetchFor(options, signal)
   const request = byToken ?? (await fetchFor(dataDir, connection))
