@@ -1,3 +1,4 @@
+import { utimesSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { folderWith } from './aem/data/folders/fixture.ts'
 import { treeOf } from './aem/data/results/tree.ts'
@@ -120,6 +121,31 @@ test('a job gets the ignored results of earlier ones, unless it is fresh', async
       logs.push(treeOf(directory)['log'])
     }
   expect(logs).toEqual(['x', 'xx', 'x', 'x'])
+})
+
+test('a key matches after a touch and after its results were fetched, but not after an edit', async () => {
+  vi.stubEnv('XDG_STATE_HOME', `${machine.home}/.local/state`)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const directory = folderWith({ input: 'a', '.gitignore': 'log' })
+  const start = () => client.run('mkdir out; cp input out/copy; date >log', { here: true, directory, key: 'folder' })
+  const job = await start()
+  utimesSync(`${directory}/input`, 1, 1)
+  expect((await start()).id).toBe(job.id)
+  await job.wait()
+  await job.download()
+  expect(treeOf(directory)['out/copy']).toBe('a')
+  expect((await start()).id).toBe(job.id)
+  writeFileSync(`${directory}/input`, 'b')
+  await expect(start()).rejects.toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining(`wait ${job.id}`) })
+})
+
+test('many requests at once print no warning', async () => {
+  const warnings: Error[] = []
+  const listener = (warning: Error): void => void warnings.push(warning)
+  process.on('warning', listener)
+  onTestFinished(() => void process.off('warning', listener))
+  await Promise.all(Array.from({ length: 30 }, (_, n) => client.objects.transact(async (one) => one.put(`n${n}`, n))))
+  expect(warnings).toEqual([])
 })
 
 test('throws errors that have a code', async () => {

@@ -45,6 +45,10 @@ export interface JobWithInputs {
   readonly fresh?: boolean | undefined
   /** The paths of those that were sent. `withFolder` sets it. */
   readonly sentResults?: ReadonlySet<string>
+  /** An idempotency key: the same job with the same key is only created once. */
+  readonly key?: string
+  /** Stands in for the snapshot when jobs with one key are compared. `withFolder` sets it. */
+  readonly contentDigest?: string | undefined
   /** The Git commit of the job's folder. `withFolder` looks it up. */
   readonly commit?: string | undefined
   /** The command to check for local files and programs that are not sent. */
@@ -104,6 +108,7 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
   const directory = resolve(stage.directory ?? job.directory ?? '.')
   const commit = stage.here ? gitCommitOf(directory) : undefined
   const sentResults = new Set<string>()
+  let contentDigest: string | undefined
   const added = await (isDryRun ? previewFolder : sendFolder)(context, {
     raw,
     description,
@@ -112,6 +117,7 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
     yes: job.yes === true,
     fresh: job.fresh === true,
     sentResults,
+    onDigest: job.key === undefined ? undefined : (digest) => (contentDigest = digest),
   })
   const fields = { ...(raw['stage'] as JobFields), ...shortenedNames(description, inline) }
   return {
@@ -120,6 +126,7 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
     inputs: inline,
     commit: await commit,
     sentResults,
+    contentDigest,
   }
 }
 

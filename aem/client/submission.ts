@@ -50,9 +50,7 @@ export interface Submittable extends JobWithInputs {
   readonly envFromDirectory?: string
   /** The variables that locate the submitter's environments and indexes. Default: those of this process. */
   readonly submitterEnv?: NodeJS.ProcessEnv
-  /** An idempotency key: the same job with the same key is only created once. */
-  readonly key?: string
-  /** A SHA-256 that decides whether two submissions with one key are the same job. Default: all that is sent. */
+  /** A SHA-256 that decides whether two submissions with one key are the same job. Default: see `fingerprintOf`. */
   readonly fingerprint?: string | undefined
   /** Volumes that the job may use. Default: those that its description names. */
   readonly volumes?: readonly string[] | undefined
@@ -144,13 +142,16 @@ export async function submitFromDirectory(
 /** Reads a job's input files and signs its submission, without sending it. */
 export async function signJob(
   context: SubmitContext,
-  { raw: given, inputs, key, fingerprint, commit, volumes, secrets, registryLogin, onSigned }: Submittable,
+  submittable: Submittable,
 ): Promise<{ readonly statement: SignedStatement; readonly files: readonly ReadInput[] }> {
+  const { raw: given, inputs, key, contentDigest, commit, volumes, secrets, registryLogin, onSigned } = submittable
   const job = (await context.resumesJobs?.()) ? withResume(given) : given
   const raw = secrets ? mergeFields(job as JobFields, { secrets: Object.keys(secrets).toSorted() }) : job
   const description = readDescription(raw)
   const variables = secretValues(description, secrets)
   const files = [...(await readInputs(inputs)), ...secretsInputs({ variables, registry: registryLogin })]
+  const fingerprint =
+    submittable.fingerprint ?? (contentDigest && fingerprintOf(raw as JobFields, files, contentDigest))
   const grants = await grantVolumes(context, volumes ?? volumesOf(description))
   // The signature binds the job to the node that will control it.
   const controller = await (context.submitNode ?? context.node)()
@@ -175,6 +176,17 @@ export async function signJob(
   }
   onSigned?.(raw, body.inputs)
   return { statement: await context.sign(SUBMIT_ACTION, body), files }
+}
+
+/** Hashes a job with a snapshot, whose own hash also covers file times. Other jobs are compared as they are sent. */
+function fingerprintOf(raw: JobFields, files: readonly ReadInput[], contentDigest: string): string {
+  const job = { ...raw, stage: { ...(raw['stage'] as JobFields), snapshot: contentDigest } }
+  const inputs = files.filter(({ name }) => name !== SECRETS_INPUT).map(({ name, sha256 }) => [name, sha256])
+  const sorted = (_: string, value: unknown): unknown =>
+    typeof value === 'object' && value !== null && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).toSorted(([one], [other]) => (one < other ? -1 : 1)))
+      : value
+  return hash('sha256', JSON.stringify([job, inputs], sorted))
 }
 
 /** Adds `resume` to a job that does not set it and would gain from it. */

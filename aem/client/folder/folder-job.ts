@@ -19,6 +19,8 @@ export interface FolderJob {
   readonly fresh: boolean
   /** Receives the path of each of those that is sent. */
   readonly sentResults: Set<string>
+  /** Receives the `contentDigestOf` the files, if they are sent as a snapshot. */
+  readonly onDigest?: ((digest: string) => void) | undefined
 }
 
 export async function callDaemon(context: FolderContext, path: string, init?: RequestInit): Promise<unknown> {

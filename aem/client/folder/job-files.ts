@@ -1,4 +1,8 @@
+import { createHash } from 'node:crypto'
+import { lstatSync } from 'node:fs'
+import { join } from 'node:path'
 import { isWithin } from '../../data/disk/index.ts'
+import { diskPath, parentOf, type Entry } from '../../data/folders/index.ts'
 import { selectFiles, type EarlierResults, type LocalInput, type Selection } from '../../data/folders/scan/index.ts'
 import { Journal } from '../../data/results/index.ts'
 import type { FolderContext, FolderJob } from './folder-job.ts'
@@ -23,6 +27,26 @@ export async function selectJobFiles(
   const selection = await selectFiles(inputs, { signal, onProgress, earlier })
   for (const { path } of selection.results) job.sentResults.add(path)
   return selection
+}
+
+/**
+ * Hashes the names, modes and contents of a job's files, for its idempotency key. Times and the untouched results in its
+ * folder are left out, because they change between a submission and its retry. Results that it names as inputs count.
+ */
+export function contentDigestOf({ stateDir }: FolderContext, job: FolderJob, entries: readonly Entry[]): string {
+  const journal = job.description.stage.here ? new Journal(stateDir, job.directory) : undefined
+  const named = new Set(job.inputs.map(({ name }) => name))
+  const isNamed = (path: string): boolean => path !== '' && (named.has(path) || isNamed(parentOf(path)))
+  const isResult = (path: string): boolean => {
+    if (!journal || isNamed(path)) return false
+    const stats = lstatSync(diskPath(join(job.directory, path)), { throwIfNoEntry: false })
+    return stats !== undefined && journal.recognises(path, stats)
+  }
+  const digest = createHash('sha256')
+  for (const entry of entries.toSorted((one, other) => (one.path < other.path ? -1 : 1)))
+    if (entry.type !== 'directory' && !isResult(entry.path))
+      digest.update(JSON.stringify([entry.path, entry.mode, entry.type === 'file' ? entry.chunks : entry.target]))
+  return digest.digest('hex')
 }
 
 /** Returns the paths that a job's downloads and mounts will take. */

@@ -35,7 +35,7 @@ import { Journal } from '../../data/results/index.ts'
 import { mergeFields, type JobFields, type Snapshot } from '../../protocol/index.ts'
 import { callDaemon, type FolderContext, type FolderJob } from './folder-job.ts'
 import { inPlaceFields, mountedFields } from './in-place.ts'
-import { reservedPathsOf, selectJobFiles } from './job-files.ts'
+import { contentDigestOf, reservedPathsOf, selectJobFiles } from './job-files.ts'
 
 /** How much new content a submit directory may have before the user is asked. */
 const UNASKED_BYTES_MAX = 1024 ** 3
@@ -188,6 +188,7 @@ class Upload {
     suggestOwnInput(output, this.#job, selection)
     if (this.#job.description.stage.here)
       new Journal(this.#context.stateDir, this.#job.directory).recordUpload(readAtMs)
+    this.#job.onDigest?.(contentDigestOf(this.#context, this.#job, local.entries))
     return snapshot
   }
 

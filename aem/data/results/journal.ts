@@ -62,11 +62,11 @@ export class Journal implements EarlierResults {
     const path = join(this.directory, name)
     if (stats.isDirectory()) {
       const isParent = ({ file, prefix }: Source): boolean => file.parents.has(path.slice(prefix.length))
-      const isKnown = this.#sourcesIn(dirname(path)).some(isParent) || this.#recognises(name, stats)
+      const isKnown = this.#sourcesIn(dirname(path)).some(isParent) || this.recognises(name, stats)
       return isKnown && !this.#isIncomplete(path)
     }
     const record = this.recordOf(name) ?? this.recordOf(mainFileOf(name))
-    return Boolean(record) || this.#recognises(name, stats)
+    return Boolean(record) || this.recognises(name, stats)
   }
 
   isSetAside(name: string): boolean {
@@ -81,7 +81,7 @@ export class Journal implements EarlierResults {
     const times: number[] = []
     for (const { readAtMs = Infinity, lastWriteMs = 0 } of this.#recentJobs)
       if (readAtMs < stats.mtimeMs && stats.mtimeMs <= lastWriteMs) times.push(Math.ceil(lastWriteMs) + 1)
-    return times.length > 0 && this.#recognises(name, stats) ? [] : times
+    return times.length > 0 && this.recognises(name, stats) ? [] : times
   }
 
   /** Notes the end of an upload, for a job that has no id yet. */
@@ -108,7 +108,7 @@ export class Journal implements EarlierResults {
   }
 
   /** Returns whether an entry is an untouched result, under whatever name it was fetched. */
-  #recognises(name: string, stats: Stats): boolean {
+  recognises(name: string, stats: Stats): boolean {
     const identity = identityOf(stats)
     const sources = this.#sourcesIn(dirname(join(this.directory, name)))
     return identity !== undefined && sources.some(({ file }) => file.identities.has(identity))

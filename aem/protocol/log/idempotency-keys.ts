@@ -9,8 +9,8 @@ import { withoutSecrets } from '../jobspec/index.ts'
  */
 export class IdempotencyKeys {
   readonly #crypto: Pick<Crypto, 'hash'>
-  /** The job id, and its fingerprint or a digest of its description and inputs, by key. */
-  readonly #jobs = new Map<string, { readonly jobId: JobId; readonly digest: string }>()
+  /** The job id, and the digests of its submission, by key. */
+  readonly #jobs = new Map<string, { readonly jobId: JobId; readonly digests: readonly string[] }>()
 
   constructor(crypto: Pick<Crypto, 'hash'>) {
     this.#crypto = crypto
@@ -19,9 +19,9 @@ export class IdempotencyKeys {
   /** Returns the job with this submission's key. Throws `CONFLICT` if its description or inputs differ. */
   find(job: CheckedStatement): JobId | undefined {
     const found = this.#jobs.get(keyOf(job) ?? '')
-    if (found && found.digest !== this.#digestOf(job))
+    if (found && !this.#digestsOf(job).some((digest) => found.digests.includes(digest)))
       throw new RoostError('CONFLICT', `this idempotency key already belongs to a different job: ${found.jobId}`, {
-        hint: 'use a new key for a different job',
+        hint: `its description or files differ; to continue with it, run \`roost wait ${found.jobId}\`, or use a new key to run a second job`,
         data: { id: found.jobId },
       })
     return found?.jobId
@@ -29,7 +29,7 @@ export class IdempotencyKeys {
 
   keep(jobId: JobId, job: CheckedStatement): void {
     const key = keyOf(job)
-    if (key !== undefined) this.#jobs.set(key, { jobId, digest: this.#digestOf(job) })
+    if (key !== undefined) this.#jobs.set(key, { jobId, digests: this.#digestsOf(job) })
   }
 
   /** Frees a job's key for reuse. */
@@ -37,12 +37,13 @@ export class IdempotencyKeys {
     for (const [key, job] of this.#jobs) if (job.jobId === jobId) this.#jobs.delete(key)
   }
 
-  #digestOf({ body }: CheckedStatement): string {
+  /** Returns a digest of the description and inputs, and any fingerprint. An older client may have sent none. */
+  #digestsOf({ body }: CheckedStatement): string[] {
     const { fingerprint } = body as { readonly fingerprint?: string }
-    if (fingerprint !== undefined) return fingerprint
     const { description, inputs } = body as { readonly description: Plain; readonly inputs: { name: string }[] }
     // Secrets are salted, so their hash differs with each submission.
-    return this.#crypto.hash([description, withoutSecrets(inputs)]).join(' ')
+    const digest = this.#crypto.hash([description, withoutSecrets(inputs)]).join(' ')
+    return fingerprint === undefined ? [digest] : [digest, fingerprint]
   }
 }
 

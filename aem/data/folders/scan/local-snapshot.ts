@@ -47,6 +47,8 @@ export class LocalSnapshot {
   readonly growing: string[] = []
   /** The chunks of the root and the manifest. */
   readonly head: Uint8Array[] = []
+  /** The entries of the manifest. */
+  readonly entries: Entry[] = []
   readonly #cache: HashCache
   readonly #options: HashOptions
   readonly #slice: TimeSlice
@@ -69,7 +71,7 @@ export class LocalSnapshot {
 
   /** Hashes the files that the cache does not know. Files that were deleted in the meantime are omitted. */
   async take(selection: Selection): Promise<Snapshot> {
-    const entries: Entry[] = []
+    const { entries } = this
     let [files, bytes] = [0, 0]
     for (const local of selection.entries) {
       if (local.type !== 'file') {
