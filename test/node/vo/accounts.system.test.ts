@@ -166,7 +166,7 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
 
   test("without --via, the inviter's daemon is used only by a user who asks for none of their own", async () => {
     await ok(alice, 'node', 'guests', 'on')
-    const unset = { ...settings, ROOST_NAME: '', ROOST_PORT: '', ROOST_LISTEN: '' }
+    const unset = { ...settings, ROOST_NAME: '', ROOST_PORT: '', ROOST_LISTEN: '', ROOST_API_PORT: '' }
     const joinAs = async (name: string, options: OwnerOptions) => {
       const user = await grid.user(name, options)
       const { status, stderr } = await user.run('join', (await alice.json('invite')).ticket)
