@@ -1,7 +1,9 @@
 import { posix } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import type { Publishing } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { posixError, type Entry, type FileWriter, type VolumeSession } from '../protocol/index.ts'
+import { writeAccess } from './trees/index.ts'
 
 /** The extended attribute that records the attempt number and publisher of a published directory. */
 const PUBLISHED_ATTRIBUTE = 'roost.published'
@@ -28,6 +30,8 @@ export async function publish(volume: VolumeSession, writer: FileWriter, publish
   try {
     // Remove anything left over from a crash.
     await removeAll(volume, temporaryPath)
+    await makeDirectory(volume, temporaryPath)
+    if (before) await copyAccess(volume, directory, temporaryPath)
     await write(volume, writer, { ...publishing, directory: temporaryPath })
     await swapIn(volume, temporaryPath, publishing)
   } catch (thrown) {
@@ -61,10 +65,20 @@ function requireReplaceable(there: Published | undefined, { directory, by, turn 
   if (there.turn > turn) throw posixError('ESTALE', directory, 'a later attempt has already published this directory')
 }
 
+/** Gives a new directory the permissions of the one that it will replace. */
+async function copyAccess(volume: VolumeSession, from: string, to: string): Promise<void> {
+  const [old, made] = [await lookup(volume, from), await lookup(volume, to)]
+  if (!old || !made) return
+  const listsOf = ({ group, members, defaults }: Entry): unknown => [group, members, defaults]
+  const [place, mode] = [{ path: to }, old.mode | 0o700]
+  if (!isDeepStrictEqual(listsOf(old), listsOf(made))) await writeAccess(volume, place, made, old)
+  else if (mode === made.mode) return
+  await volume.execute('entry', { type: 'set', place, mode })
+}
+
 async function write(volume: VolumeSession, writer: FileWriter, publishing: Publishing): Promise<void> {
   const { directory, by, turn, files, signal } = publishing
   const made = new Set<string>()
-  await makeDirectory(volume, directory)
   for await (const { name, mode, bytes } of files) {
     signal.throwIfAborted()
     const path = posix.join(directory, name)

@@ -3,7 +3,7 @@ import type { PublishedFile, Publishing } from '../../../overlay/contract/index.
 import { asRoostError } from '../../../overlay/index.ts'
 import type { CatalogCommand, CatalogQuery, FileWriter, VolumeSession } from '../../../xfs/protocol/index.ts'
 import { publish } from '../../../xfs/service/publication.ts'
-import { CatalogFixture } from '../protocol/catalog/catalog-fixture.ts'
+import { CatalogFixture, OTHER } from '../protocol/catalog/catalog-fixture.ts'
 
 /** Atomic publication of directories, with a real catalog and publishers that crash at every step. */
 
@@ -105,4 +105,21 @@ test("does not replace another publisher's directory", async () => {
   await new Publisher(fixture).publish(1, ['theirs'], 'another.0')
   await expect(new Publisher(fixture).publish(5, ['ours'])).rejects.toMatchObject({ code: 'EEXIST' })
   expect(namesIn(fixture, '/results/a')).toEqual(['theirs'])
+})
+
+test('a directory keeps its permissions when it is published, and published again', async () => {
+  const fixture = new CatalogFixture()
+  const place = { path: '/results/a' }
+  for (const path of ['/results', place.path]) fixture.execute({ type: 'make-directory', place: { path }, mode: 0o700 })
+  fixture.execute({
+    type: 'set-access',
+    place,
+    changes: [{ of: 'member', member: OTHER, rights: 5, isDefault: false }],
+  })
+  for (const turn of [1, 2]) {
+    await new Publisher(fixture).publish(turn, ['f'])
+    expect(fixture.query({ type: 'look', place, isLink: true })).toMatchObject({
+      entry: { mode: 0o750, members: { [OTHER]: 5 } },
+    })
+  }
 })

@@ -1,3 +1,3 @@
-export { readMetadata, writeMetadata } from './metadata.ts'
+export { readMetadata, writeAccess, writeMetadata } from './metadata.ts'
 export { routes, treeRoutes } from './routes.ts'
 export type { FileMetadata, Subtree, SubtreeEntry, WrittenFiles } from './schemas.ts'

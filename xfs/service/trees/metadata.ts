@@ -33,7 +33,7 @@ export async function writeMetadata(volume: VolumeSession, named: Named, metadat
     }
     return
   }
-  const { owner, members = {}, defaults } = extended
+  const { owner } = extended
   const attributes = Object.entries(extended.attributes ?? {}).map(([name, text]) => [
     name,
     Buffer.from(text, 'base64'),
@@ -41,7 +41,26 @@ export async function writeMetadata(volume: VolumeSession, named: Named, metadat
   // A group ceases to exist with its last member, and then grants nothing.
   const groups = extended.group === undefined ? [] : (await volume.query('groups', { type: 'groups' })).names
   const group = groups.find((name) => name === extended.group)
-  await set({ mode: 0o700, ...(group !== entry.group && { group: group ?? '' }) })
+  await writeAccess(volume, place, entry, { ...extended, group })
+  const setsOwner = owner !== undefined && owner !== entry.owner && (await volume.known()).owner === volume.memberId
+  await set({ ...time, mode, attributes: Object.fromEntries(attributes), ...(setsOwner && { owner }) })
+}
+
+type AccessLists = { readonly [Field in 'group' | 'members' | 'defaults']?: Entry[Field] | undefined }
+
+/** Replaces the group and the ACLs of `entry`. It is private afterwards, until the caller sets its mode. */
+export async function writeAccess(
+  volume: VolumeSession,
+  place: { readonly at?: number; readonly path: string },
+  entry: Entry,
+  { group, members = {}, defaults }: AccessLists,
+): Promise<void> {
+  await volume.execute('entry', {
+    type: 'set',
+    place,
+    mode: 0o700,
+    ...(group !== entry.group && { group: group ?? '' }),
+  })
   const ends = [false, ...(entry.defaults ? [true] : [])].map((isDefault) => ({ of: 'mask' as const, isDefault }))
   for (const changes of [
     entry.members || entry.defaults ? ends : [],
@@ -49,8 +68,6 @@ export async function writeMetadata(volume: VolumeSession, named: Named, metadat
     defaults ? accessChangesFor(defaults, { isDefault: true, group }) : [],
   ])
     if (changes.length > 0) await volume.execute('entry', { type: 'set-access', place, changes })
-  const setsOwner = owner !== undefined && owner !== entry.owner && (await volume.known()).owner === volume.memberId
-  await set({ ...time, mode, attributes: Object.fromEntries(attributes), ...(setsOwner && { owner }) })
 }
 
 export function toBase64(attributes: Entry['attributes']): Record<string, string> | undefined {
