@@ -39,6 +39,8 @@ export type FilterOption = readonly [name: 'exclude' | 'include' | 'exclude-from
 
 export interface SyncOptions extends MirrorOptions {
   readonly checksum?: true
+  /** Copies modes even if that widens access to existing entries of a volume. */
+  readonly archive?: true
   readonly filters?: readonly FilterOption[]
 }
 
@@ -68,7 +70,8 @@ export async function sync(
     const top = await place({ source: entry, relative }, to, options)
     const parts = to.tree instanceof LocalTree && entry.type === 'file' && !options.dryRun ? to.tree.parts : undefined
     await parts?.scanBeside(top.path)
-    const rules: CopyRules = { ...mirror.rules, comparison: options.checksum ? 'contents' : 'time', isExcluded }
+    const comparison = options.checksum ? 'contents' : 'time'
+    const rules: CopyRules = { ...mirror.rules, comparison, isExcluded, widens: options.archive === true }
     const placeAgain = async (): Promise<Placement[]> => [
       await place({ source: entry, relative }, to, { dryRun: true }),
     ]
@@ -175,6 +178,7 @@ class Mirror {
         ? `, ${sizeText(totals.bytes)} copied`
         : ''
     this.#output.progress(`checked ${countText(totals.filesCount, 'file')}: ${changes}${outcome}`)
+    tally.reportStricter('`roost fs chmod`, or sync with -a')
     failures.requireNone()
   }
 

@@ -12,6 +12,7 @@ export class Tally {
   readonly #line: ProgressLine
   #filesCount = 0
   #skippedCount = 0
+  #stricterCount = 0
   #bytes = 0
   #expectedBytes = 0
   #hasSingleCopy = false
@@ -72,6 +73,18 @@ export class Tally {
     this.warn(`skipped ${path}: it is a socket, pipe or device`)
   }
 
+  keptStricter(): void {
+    this.#stricterCount++
+  }
+
+  /** Says how many entries have kept stricter permissions, if any. `remedy` is how to widen them. */
+  reportStricter(remedy = '`roost fs chmod`'): void {
+    const count = this.#stricterCount
+    if (count === 0) return
+    const entries = count === 1 ? '1 entry' : `${count} entries`
+    this.warn(`kept the volume's stricter permissions on ${entries}; to widen them, use ${remedy}`)
+  }
+
   warn(text: string): void {
     this.clear()
     this.#output.progress(text, 'warning')
@@ -99,6 +112,7 @@ export class Tally {
   /** Clears the progress line and prints the totals if `--json` is set. */
   end(): void {
     this.clear()
+    this.reportStricter()
     this.#output.document(this.totals)
   }
 

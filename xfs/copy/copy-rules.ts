@@ -18,6 +18,8 @@ export interface CopyRules {
   readonly isMirror?: boolean
   /** Also copies owners, groups, attributes and ACLs. */
   readonly isExtended?: boolean
+  /** Lets a source's mode give other members more access to an existing entry of a volume. `isExtended` implies it. */
+  readonly widens?: boolean
   /** Deletes what the source does not have, once everything has been copied. */
   readonly deletes?: boolean
   /** Removes each source entry once it is copied. A directory stays if anything in it was skipped or has failed. */
@@ -36,5 +38,7 @@ interface CopyTally {
   file(): void
   /** Reports a socket, pipe or device, which is not copied. */
   skip(path: string): void
+  /** Reports an entry that keeps stricter permissions than its source has. */
+  keptStricter?(): void
   warn(text: string): void
 }

@@ -2,9 +2,18 @@ export type { Change, CopyRules } from './copy-rules.ts'
 export { Failures } from './failures.ts'
 export { compileFilter, type FilterRule } from './filter.ts'
 export { decodeName, displayName, encodeName, requireUtf8 } from './raw-names.ts'
-export { initialMode, metadataChanges, overwriteFile, replaceEntry, unlock, type Described } from './replace.ts'
+export {
+  inheritAccess,
+  initialMode,
+  metadataChanges,
+  overwriteFile,
+  replaceEntry,
+  unlock,
+  type Described,
+} from './replace.ts'
 export {
   copiedMode,
+  keptMode,
   relativeBelow,
   temporaryBeside,
   type FileCopier,

@@ -30,6 +30,18 @@ export async function replaceEntry(
   }
 }
 
+/** Gives a private file on a volume `mode`, and the owner, group and ACL of the file that it is about to replace. */
+export async function inheritAccess(
+  tree: Tree,
+  copy: TreeEntry,
+  { owner, group, members }: TreeEntry,
+  mode: number,
+): Promise<TreeEntry> {
+  const extended = extendedOf({ owner, group, members })
+  await tree.setMetadata(copy, isDeepStrictEqual(extended, extendedOf(copy)) ? { mode } : { mode, extended })
+  return { ...copy, owner, group, members, mode }
+}
+
 /** Writes a file over an existing one. Like rsync, it also replaces a file that its owner has made read-only. */
 export async function overwriteFile(tree: Tree, existing: TreeEntry, write: Create): Promise<void> {
   const isUnlocked = await unlock(tree, existing, 0o200)

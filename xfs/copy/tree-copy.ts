@@ -4,9 +4,25 @@ import type { CopyRules } from './copy-rules.ts'
 import { Deletion } from './deletion.ts'
 import { MountOverlap } from './mount-overlap.ts'
 import { requireUtf8 } from './raw-names.ts'
-import { initialMode, isRefusedMetadata, metadataChanges, overwriteFile, replaceEntry, unlock } from './replace.ts'
+import {
+  inheritAccess,
+  initialMode,
+  isRefusedMetadata,
+  metadataChanges,
+  overwriteFile,
+  replaceEntry,
+  unlock,
+} from './replace.ts'
 import type { Create } from './replace.ts'
-import { pairByName, relativeBelow, type FileCopier, type Placement, type Tree, type TreeEntry } from './tree.ts'
+import {
+  keptMode,
+  pairByName,
+  relativeBelow,
+  type FileCopier,
+  type Placement,
+  type Tree,
+  type TreeEntry,
+} from './tree.ts'
 
 interface Item extends Placement {
   readonly parent?: OpenDirectory
@@ -148,7 +164,22 @@ export class TreeCopy {
       this.#rules.onChange?.(existing ? 'update' : 'create', item.relative, source)
     }
     if (parent) parent.pendingCount++
-    return { ...item, copy, pendingCount: 1 }
+    return { ...item, source: this.#limited(item, { isReported: true }), copy, pendingCount: 1 }
+  }
+
+  /** Returns the entry of a volume whose permissions limit those of the copy, if there is one. */
+  #limitOf({ source, existing }: Item): TreeEntry | undefined {
+    if (this.#to.volume === undefined || this.#rules.isExtended || source.type === 'link') return undefined
+    return existing?.type === source.type ? existing : undefined
+  }
+
+  /** Returns the source with the mode that its copy may have. */
+  #limited(item: Item, { isReported = false } = {}): TreeEntry {
+    const [{ source }, limit] = [item, this.#limitOf(item)]
+    if (!limit || this.#rules.widens) return source
+    const mode = keptMode(source, limit, this.#rules.isMirror)
+    if (isReported && (source.mode & ~mode & 0o077) !== 0) this.#rules.tally.keptStricter?.()
+    return { ...source, mode }
   }
 
   async #beginChange(directory: OpenDirectory | undefined): Promise<void> {
@@ -230,15 +261,19 @@ export class TreeCopy {
   }
 
   async #copyFirst(item: Item): Promise<FirstCopy> {
-    const { source, existing, path } = item
+    const { existing, path } = item
+    const source = this.#limited(item, { isReported: true })
     if (existing && this.#claim(item, existing) && (await this.#hasContents(source, existing))) {
       if (await this.#setMetadata(source, existing)) this.#rules.onChange?.('metadata', item.relative, source)
       return { path, inode: existing.inode }
     }
     const create: Create = async (at) => {
-      const copy = await (source.type === 'link'
+      const replaced = at === path ? undefined : this.#limitOf(item)
+      const mode = replaced ? 0o600 : initialMode(this.#to, source, this.#rules.isExtended === true)
+      let copy = await (source.type === 'link'
         ? this.#to.makeLink(at, source.target ?? '')
-        : this.#copier.copy(source, at, initialMode(this.#to, source, this.#rules.isExtended === true)))
+        : this.#copier.copy(item.source, at, mode))
+      if (copy && replaced) copy = await inheritAccess(this.#to, copy, replaced, this.#to.modeFor(source, replaced))
       if (copy) await this.#setMetadata(source, copy)
     }
     await this.#place(item, create, { isWrite: source.type === 'file' })
@@ -246,7 +281,8 @@ export class TreeCopy {
   }
 
   /** Reports whether an existing file may serve as the copy. Two different sources cannot share one inode. */
-  #claim({ source, isNamed }: Item, existing: TreeEntry): boolean {
+  #claim(item: Item, existing: TreeEntry): boolean {
+    const [source, { isNamed }] = [this.#limited(item), item]
     if (existing.linksCount === 1 || isNamed || this.#rules.replaces === 'nothing') return true
     if (existing.type === 'directory' || (source.linksCount === 1 && !this.#hasMetadata(source, existing))) return false
     const claimant = this.#claims.take(existing)

@@ -47,7 +47,7 @@ export interface Tree {
   remove(entry: Pick<TreeEntry, 'path' | 'type'>): Promise<void>
   setMetadata(entry: Pick<TreeEntry, 'path' | 'type'>, metadata: FileMetadata): Promise<void>
   /** Returns the mode that a copy of `source` should have here, where `existing` is the entry that receives it. */
-  modeFor(source: Pick<TreeEntry, 'type' | 'mode'>, existing?: TreeEntry): number
+  modeFor(source: Pick<TreeEntry, 'type' | 'mode' | 'members'>, existing?: TreeEntry): number
   /** Reports whether an entry has this modification time, as exactly as it could store it. */
   hasTime(entry: TreeEntry, modifiedMs: number): boolean
   /** Reports whether writing a file to this entry's path changes nothing that has another name. */
@@ -106,5 +106,30 @@ export function temporaryBeside(path: string): string {
  */
 export function copiedMode(sourceMode: number, copy?: { readonly mode: number; readonly members?: unknown }): number {
   if (!copy?.members) return sourceMode
-  return (sourceMode & ~0o077) | (copy.mode & ((sourceMode & 0o070 ? 0o070 : 0) | (sourceMode & 0o007)))
+  // The catalog lets a new file inherit the whole default mask, even if the file is not a program.
+  const mask = sourceMode & 0o070 ? (sourceMode & 0o111 ? 0o070 : 0o060) : 0
+  const mode = (sourceMode & ~0o077) | (copy.mode & (mask | (sourceMode & 0o007)))
+  return copy.mode & 0o100 ? mode : executableByReaders(mode, sourceMode)
+}
+
+/**
+ * Returns the mode with which `source` updates an entry of a volume without giving other members more access. If the
+ * source is closed to the group or to others, so is the result. A mirror also loses single rights that its source lacks.
+ */
+export function keptMode(
+  { type, mode }: Pick<TreeEntry, 'type' | 'mode'>,
+  existing: Pick<TreeEntry, 'mode' | 'members'>,
+  isMirror = false,
+): number {
+  const open = (mode & 0o070 ? 0o070 : 0) | (mode & 0o007 ? 0o007 : 0)
+  const limit = isMirror ? (mode & 0o077) | (existing.members ? open & 0o070 : 0) : open
+  const kept = (mode & ~0o077) | (existing.mode & limit)
+  // The sticky bit stops those who can write from removing each other's entries.
+  if (type === 'directory') return kept & 0o022 ? kept | (existing.mode & 0o1000) : kept
+  return mode & 0o111 ? executableByReaders(kept, mode) : kept & ~0o011
+}
+
+/** Adds the execute bits that `sourceMode` has for the group and for others, if they can read the file anyway. */
+function executableByReaders(mode: number, sourceMode: number): number {
+  return mode | (sourceMode & 0o011 & (mode >> 2))
 }

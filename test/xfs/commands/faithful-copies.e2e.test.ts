@@ -166,6 +166,60 @@ test('the hint of an undelete that exceeds the quota can be followed', async () 
   expect((await machine.run('fs', 'cat', 'tight:/f')).stdout).toBe('earlier\n')
 })
 
+test.each([
+  ['put', 'put -r open/d v:/TO'],
+  ['sync', 'sync open/d v:/TO'],
+  ['cp-within', 'cp -r v:/open/d v:/TO'],
+  ['cp-between', 'cp -r w:/open/d v:/TO'],
+  ['import', 'import open.tar v:/TO'],
+])('%s gives nobody more access to the entries that it updates', async (top, command) => {
+  sh(`rm -rf open; mkdir -p open/d/sub; cd open/d; echo old | tee private shared linked run`)
+  sh('chmod -R u=rwX,go=rX open')
+  await fs(`sync open/ v:/${top}`)
+  await fs(`group v pi ${ANN}`)
+  const change = (name: string, fields: object): Promise<unknown> =>
+    machine.ask('/xfs/volumes/v/changes', { path: `/${top}/d/${name}`, ...fields })
+  for (const [name, mode] of Object.entries({ '': 0o750, sub: 0o700, private: 0o600, shared: 0o640, run: 0o640 }))
+    await change(name, { type: 'set', mode, ...(name === 'shared' && { group: 'pi' }) })
+  await change('linked', { type: 'set', mode: 0o600, group: 'pi' })
+  await change('linked', { type: 'set-access', changes: [{ of: 'member', member: ANN, rights: 6, isDefault: false }] })
+  await machine.ask('/xfs/volumes/v/changes', { type: 'link', from: `/${top}/d/linked`, to: `/${top}/other-name` })
+  const describe = (): Promise<any[]> =>
+    Promise.all(
+      ['', 'sub', 'private', 'shared', 'linked', 'run'].map(async (name) => {
+        const { mode, group, members } = await entryOf('v', `/${top}/d/${name}`)
+        return { name, mode, group, members }
+      }),
+    )
+  const before = await describe()
+  sh('cd open/d; echo newer | tee private shared linked; chmod a+x run; tar -C .. -cf ../../open.tar d')
+  for (const volume of ['v', 'w']) await fs(`sync -a open ${volume}:/`)
+  await fs(command.replace('TO', top))
+  expect(await describe()).toEqual(before.with(-1, { ...before.at(-1), mode: 0o750 }))
+  expect(await entryOf('v', `/${top}/d/linked`)).toMatchObject({ sizeBytes: 6, linksCount: 1 })
+})
+
+test('sync says how many stricter modes it has kept, and widens them with -a', async () => {
+  sh('mkdir -m 755 closed; echo x >closed/f; chmod 644 closed/f')
+  await fs('sync closed w:/')
+  await fs('chmod -R go= w:/closed')
+  const { stderr } = await machine.run('fs', 'sync', 'closed', 'w:/')
+  expect(stderr).toMatch(/0 updated.*\n.*stricter permissions on 2 entries.*-a\n$/)
+  await fs('sync -a closed w:/')
+  expect(await entryOf('w', '/closed/f')).toMatchObject({ mode: 0o644 })
+})
+
+test('a default ACL does not make files executable', async () => {
+  sh('echo x >plain; chmod 644 plain')
+  await fs('mkdir w:/inherits')
+  await fs(`acl w:/inherits default:user:${ANN}:rwx`)
+  await fs('put plain w:/inherits')
+  expect(await entryOf('w', '/inherits/plain')).toMatchObject({ mode: 0o664 })
+  await fs('put --append plain w:/inherits/appended')
+  await fs('get -r w:/inherits inherits')
+  expect(sh('find inherits -type f -perm /111')).toBe('')
+})
+
 test('a killed get resumes after the last intact chunk, and leaves no part file', async () => {
   writeFileSync(local('large'), randomBytes(6 * MIB))
   await fs('put large v:/')

@@ -17,7 +17,10 @@ let casesCount = 0
 
 function run(source: string, target: string, options: SyncOptions = {}): Promise<any> {
   return grid.command(1, (context) =>
-    sync({ ...context, output: { ...context.output, record: () => {} } }, source, target, options),
+    sync({ ...context, output: { ...context.output, record: () => {} } }, source, target, {
+      ...options,
+      archive: true,
+    }),
   )
 }
 

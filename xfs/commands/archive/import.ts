@@ -5,7 +5,9 @@ import { asRoostError, EXIT, resolveMemberId, RoostError } from '../../../overla
 import {
   displayName,
   Failures,
+  inheritAccess,
   initialMode,
+  keptMode,
   metadataChanges,
   overwriteFile,
   replaceEntry,
@@ -149,7 +151,15 @@ class Import {
       if (existing) await this.#tree.remove(existing)
       await this.#tree.makeDirectory(path, initialMode(this.#tree, source, true))
     }
-    this.#directories.set(path, source)
+    this.#directories.set(path, this.#limited(source, existing))
+  }
+
+  /** Returns the source with a mode that does not widen access to `existing`, unless it brings its own permissions. */
+  #limited(source: Described, existing: TreeEntry | undefined): Described {
+    if (!isLimitedBy(source, existing)) return source
+    const mode = keptMode(source, existing)
+    if ((source.mode & ~mode & 0o077) !== 0) this.#tally.keptStricter()
+    return { ...source, mode }
   }
 
   /** Forgets a directory that a file or link is about to replace, after the writes into it. */
@@ -181,16 +191,16 @@ class Import {
     const { type, target = '' } = source
     if (type === 'link' && (target === '' || target.length > TARGET_CHARS_MAX))
       throw unsafe(path, 'the link has no valid target')
-    const create = async (at: string): Promise<void> => {
-      const mode = initialMode(this.#tree, source, true)
-      await this.#setMetadata(
-        source,
-        await (type === 'link'
-          ? this.#tree.makeLink(at, target)
-          : this.#tree.write(at, bytes, { ...source, mode }).then((entry) => this.#tally.written(entry))),
-      )
-    }
     const existing = await this.#tree.find(path, { isLink: true })
+    const limited = this.#limited(source, existing)
+    const create = async (at: string): Promise<void> => {
+      const inherits = at !== path && isLimitedBy(source, existing)
+      const mode = inherits ? 0o600 : initialMode(this.#tree, source, true)
+      const copy = await (type === 'link'
+        ? this.#tree.makeLink(at, target)
+        : this.#tree.write(at, bytes, { ...source, mode }).then((entry) => this.#tally.written(entry)))
+      await this.#setMetadata(limited, inherits ? await inheritAccess(this.#tree, copy, existing, limited.mode) : copy)
+    }
     if (!existing) await create(path)
     else if (type === 'file' && (await this.#tree.canOverwrite(existing)))
       await overwriteFile(this.#tree, existing, create)
@@ -264,4 +274,8 @@ class Import {
 
 function unsafe(name: string, reason: string): RoostError {
   return new RoostError('EINVAL', `${name}: ${reason}`, { hint: 'list the archive with `tar tvf`' })
+}
+
+function isLimitedBy({ type, owner, members }: Described, existing: TreeEntry | undefined): existing is TreeEntry {
+  return type !== 'link' && existing?.type === type && (owner ?? members) === undefined
 }

@@ -79,7 +79,7 @@ export function registerMirroring(fs: Command, context: CommandContext): void {
     .option('--include <pattern>', 'exempt files from the excludes that follow; repeatable', collect('include'))
     .option('--exclude-from <file>', 'read exclude patterns from a file, one per line', collect('exclude-from'))
     .option(...BWLIMIT)
-    .option('-a, --archive', 'accepted for compatibility with rsync; always on')
+    .option('-a, --archive', 'copy modes even if that opens existing entries of a volume to more members')
     .action(async (source: string, target: string, options: SyncOptions) =>
       (await import('../sync.ts')).sync(context, source, target, { ...options, filters: filters.splice(0) }),
     )

@@ -96,9 +96,11 @@ export class LocalTree implements Tree {
   }
 
   /** A downloaded file belongs to the local user, so it must not become a set-user-id or set-group-id program. */
-  modeFor({ type, mode }: Pick<TreeEntry, 'type' | 'mode'>, existing?: TreeEntry): number {
+  modeFor({ type, mode, members }: Pick<TreeEntry, 'type' | 'mode' | 'members'>, existing?: TreeEntry): number {
     // A directory keeps the set-group-id bit that it inherits in a shared project folder.
-    return type === 'directory' ? mode | ((existing?.mode ?? 0) & SET_ID_BITS) : mode & ~SET_ID_BITS
+    if (type === 'directory') return mode | ((existing?.mode ?? 0) & SET_ID_BITS)
+    // The mask of an inherited ACL does not make a file a program.
+    return mode & ~SET_ID_BITS & ~(members && !(mode & 0o100) ? 0o010 : 0)
   }
 
   hasTime(entry: TreeEntry, modifiedMs: number): boolean {

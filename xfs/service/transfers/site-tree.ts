@@ -97,5 +97,6 @@ export function createdEntry(path: string, type: TreeEntry['type']): TreeEntry {
 
 function toTreeEntry(path: string, entry: SiteEntry & { readonly name?: string }): TreeEntry {
   const { name = '', type, mode, modifiedMs = UNKNOWN, inode = path, version = 0, linksCount = 1 } = entry
-  return { path, name, type, mode, modifiedMs, inode, version, linksCount, sizeBytes: UNKNOWN }
+  const { owner, group, members } = entry
+  return { path, name, type, mode, modifiedMs, inode, version, linksCount, sizeBytes: UNKNOWN, owner, group, members }
 }
