@@ -2,6 +2,7 @@ import { constants } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asRoostError } from '../../overlay/index.ts'
 import { FILE_TYPE, type Metadata } from '../protocol/index.ts'
+import { AccessHeirs } from './access-heirs.ts'
 import { STATUS_NAME, type MountStatus } from './control/index.ts'
 import { extendedAttributes } from './extended-attributes.ts'
 import { Descriptions, DirectoryLocks, FileTable, LockTable, type OpenFile } from './files/index.ts'
@@ -58,6 +59,7 @@ export class FileSystem {
   readonly #interrupts = new Map<bigint, AbortController>()
   readonly #descriptions: Descriptions
   readonly #namespace: Namespace
+  readonly #heirs: AccessHeirs
   readonly #removers = new Removers()
   #copies: Promise<(readonly [OpenFile, RecoveredFile | undefined])[]> | undefined
 
@@ -70,7 +72,8 @@ export class FileSystem {
     this.#locks = new LockTable(session, this.#files)
     this.#directoryLocks = new DirectoryLocks(session, this.#files, this.#locks)
     this.#descriptions = new Descriptions(session, kernel, this.#files, this.#locks)
-    this.#namespace = new Namespace(session, this.#files)
+    this.#heirs = new AccessHeirs(session, this.#files)
+    this.#namespace = new Namespace(session, this.#files, this.#heirs)
     session.cache.pin(root)
     this.operations = {
       ...this.#inodeOperations(),
@@ -178,7 +181,10 @@ export class FileSystem {
         if (dropsPrivileges) await this.#dropPrivileges(inode)
         const { uid: _uid, gid: _gid, ...unowned } = metadata
         const wanted: Metadata = this.#ownership.isShared ? metadata : unowned
-        if (Object.keys(wanted).length > 0) await this.#namespace.setMetadata(inode, wanted)
+        const limited = wanted.mode !== undefined && {
+          mode: await this.#heirs.beforeChmod(inode, wanted.mode, header.pid),
+        }
+        if (Object.keys(wanted).length > 0) await this.#namespace.setMetadata(inode, { ...wanted, ...limited })
         return attributesReply(this.#attributesOf(inode, this.#files.replacedAt(node)))
       },
       readlink: async (_, { node, pid }) => {
@@ -202,7 +208,7 @@ export class FileSystem {
       const [from, to] = [this.#nameIn(header.node, name), this.#nameIn(toNode, toName)]
       await this.#admit(header, (caller) => namespace.checkPaths(caller, from, to))
       for (const place of [from, to]) this.#removers.forget(place)
-      return namespace.rename(from, to, flags === RENAME_NOREPLACE)
+      return namespace.rename(from, to, flags === RENAME_NOREPLACE, header.pid)
     }
     const remove = async (header: Header, name: string, isRmdir: boolean): Promise<void> => {
       const place = this.#nameIn(header.node, name)
@@ -254,6 +260,7 @@ export class FileSystem {
             throw errnoOf(thrown) === 'EEXIST' && !(flags & constants.O_EXCL) ? new FuseError('ESTALE') : thrown
           },
         )
+        await this.#heirs.afterCreate(inode, header.pid)
         const opened = await descriptions.openNew(inode, flags)
         return [entryReply(this.#attributesOf(inode)), opened]
       },
@@ -262,6 +269,7 @@ export class FileSystem {
           const id = this.#idOf(header.node)
           if (dropsPrivileges)
             await this.#dropPrivileges(this.#session.cache.get(id) ?? (await this.#session.inode(id)))
+          if ((flags & constants.O_WRONLY) === 0) this.#heirs.noteRead(id, header.pid)
           return descriptions.open(header.node, flags, checkPath, interrupt)
         }),
       read: (body) => descriptions.read(body),

@@ -64,6 +64,29 @@ def code(call, *args):
     expect(output.split('\n').join()).toBe('one,much longer,new,new,x,y,z,2,deferred,other,cli')
   })
 
+  test('keeps the group and ACL of a file that a program replaces or copies with its mode', async () => {
+    const output = await sh(String.raw`
+      member=12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe
+      fs group v all $member >&2; fs group v pi $member >&2; fs mkdir v:/lab; fs chgrp all v:/lab; cd a/lab
+      echo secret | tee acl group denied >&2
+      fs chmod 600 v:/lab/acl; fs acl v:/lab/acl user:$member:rw >&2; fs acl v:/lab/denied user:$member:- >&2
+      fs chgrp pi v:/lab/group; fs chmod 660 v:/lab/group
+      rights() { fs --json stat v:/lab/$1 | python3 -c "import json, sys; e = json.load(sys.stdin); print([e.get(k) for k in ('mode', 'group', 'members')])"; }
+      for name in acl group denied; do
+        before=$(rights $name)
+        same() { [ "$(rights $1)" = "$before" ] || echo "$2 made $before of $name into $(rights $1)"; }
+        sed -i s/t/tt/ $name; same $name sed
+        sed -i.old s/t/tt/ $name; same $name 'sed with a backup'
+        python3 -c "import os; m = os.stat('$name').st_mode; os.rename('$name', '$name~'); os.fchmod(os.open('$name', os.O_CREAT | os.O_WRONLY, m), m)"
+        same $name 'saving like vim'
+        [ $name = denied ] || { cp -p $name $name.copy; same $name.copy cp; }
+      done
+      echo new >own; fs chmod 660 v:/lab/own; fs acl v:/lab/own user:$member:r mask::rw >&2; before=$(rights own)
+      mv own group; same group mv
+      rights acl`)
+    expect(output).toMatch(/^\[432, 'all', \{.*: 6.*\}\]$/)
+  })
+
   test('refuses to copy files onto themselves through the mount', async () => {
     const output = await sh(`
       mkdir -p a/self/sub; echo only >a/self/sub/f; ln -s a/self outer; ln -s self a/inner

@@ -1,4 +1,5 @@
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
+import { memberRights } from './access.ts'
 import { located, PATH_CHARS_MAX, placed } from './message-parts.ts'
 import { ATTRIBUTE_NAME_CHARS_MAX, attributes, ATTRIBUTES_COUNT_MAX, TARGET_CHARS_MAX } from './rows.ts'
 import { MOUNT_CHANGES_COUNT_MAX, outcomes } from './mount-sessions.ts'
@@ -113,7 +114,7 @@ export const mountBatch = {
 
 const aspect = shape.union({
   stat: shape.record({ isFollowed: flag }),
-  /** A link's target and the extended attributes. */
+  /** A link's target, the extended attributes, the group and the ACLs. */
   details: shape.record({}),
   /** With `hasContents`, entries come with the maps of the small files that the member may read. */
   list: shape.record({ after: text, hasContents: flag }),
@@ -160,6 +161,10 @@ export type Stat = ShapeOf<typeof stat>
 /** An upper bound on the weight of a `Stat`, for keeping a reply within its limit. */
 export const STAT_WEIGHT_MAX = 312
 
+/** An inode's group and ACL, which programs on a mount cannot see. */
+export const hiddenAccess = shape.record({ group: shape.optional(text), members: memberRights })
+export type HiddenAccess = ShapeOf<typeof hiddenAccess>
+
 const contents = shape.optional(shape.record({ map: number, key: shape.bytes(32), ...located }))
 
 /** In both replies, an unchanged `serial` means that nothing in the volume has changed. */
@@ -180,6 +185,10 @@ export const mountReplies = {
     routeEnd: optionalNumber,
     target: shape.optional(text),
     attributes: shape.optional(attributes),
+    /** Older replicas omit it. */
+    access: shape.optional(hiddenAccess),
+    /** The entries of a directory's default ACL. */
+    defaultMembers: shape.optional(memberRights),
     page: shape.optional(
       shape.record({
         entries: shape.list(shape.record({ name: text, stat, contents }), 1_024),
