@@ -57,7 +57,7 @@ export class AccessHeirs {
     if (!isFile(heir) || heir.stat.isForeign) return mode
     const predecessor = this.#session.cache.get(this.#created.get(heir.id) ?? 0)
     if (predecessor?.stat.linksCount && shownModes(predecessor).includes(mode))
-      return this.#inherit(heir, predecessor, mode)
+      return this.#inherit(heir, predecessor, mode, { isChmod: true })
     const original = this.#files.get(this.#read.get(thread) ?? 0)?.inode
     if (!original || original === heir || !this.#files.get(heir.id)?.writersCount) return mode
     const shown = shownModes(original)
@@ -65,7 +65,9 @@ export class AccessHeirs {
     const isCopied = shown.some((one) => mode === one || mode === ((one & 0o044) | 0o600))
     // Asking about every file would slow down `cp -a`, so this trusts a group that has the same rights as others.
     const isGroupSpecial = ((mode >> 3) & 7) !== (mode & 7)
-    return isCopied && (isGroupSpecial || shown.length > 1) ? this.#inherit(heir, original, mode) : mode
+    return isCopied && (isGroupSpecial || shown.length > 1)
+      ? this.#inherit(heir, original, mode, { isChmod: true })
+      : mode
   }
 
   /** Handles a new file that replaces one with the same mode, as in `sed -i`. */
@@ -75,7 +77,7 @@ export class AccessHeirs {
     if (!heir || !original || original === heir || !isFile(original) || this.#created.get(id) === undefined) return
     const mode = heir.stat.mode & 0o7777
     if (!shownModes(original).includes(mode)) return
-    const allowed = await this.#inherit(heir, original, mode, from.at)
+    const allowed = await this.#inherit(heir, original, mode, { directory: from.at })
     if (allowed !== (heir.stat.mode & 0o7777)) await this.#setMode(heir, allowed)
   }
 
@@ -83,12 +85,18 @@ export class AccessHeirs {
    * Gives the heir the group and ACL of the original, and returns the mode that the caller must then set. With
    * `directory`, does nothing if the heir has been given other rights than it inherited there.
    */
-  async #inherit(heir: Inode, original: Inode, copiedMode: number, directory?: number): Promise<number> {
+  async #inherit(
+    heir: Inode,
+    original: Inode,
+    copiedMode: number,
+    { directory, isChmod }: { readonly directory?: number; readonly isChmod?: true } = {},
+  ): Promise<number> {
     const session = this.#session
     const [wanted, actual] = await Promise.all([this.#accessOf(original), this.#accessOf(heir)])
     if (!wanted || !actual) return copiedMode
     const mode = currentMode(original, copiedMode)
-    if (isDeepStrictEqual(wanted, actual)) return mode
+    // A mode that was not set explicitly may match by chance, and then stays as on a local disk.
+    if (isDeepStrictEqual(wanted, actual)) return isChmod ? mode : copiedMode
     if (directory !== undefined) {
       const { access, defaultMembers = {} } = await session.view(directory, { type: 'details' })
       if (!isDeepStrictEqual(actual, { ...access, members: defaultMembers })) return copiedMode
