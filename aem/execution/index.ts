@@ -47,6 +47,7 @@ export {
   discardBaseline,
   hasBaseline,
   holdsMergedElements,
+  listMergedElements,
   redirectVariables,
   SandboxResults,
   sealResults,

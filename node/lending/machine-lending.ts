@@ -254,6 +254,10 @@ export class MachineLending implements Lending {
       .map(([name]) => `--${name} is more than this machine has to lend`)
     if (this.disk.isStoreOver && this.store?.usedBytes)
       warnings.push('the file store is over its limit; it gives up its trash, and keeps other data until nodes take it')
+    if (this.jobs?.unmovedResultsCount)
+      warnings.push(
+        `no other machine takes the results that exceed --disk (units: ${this.jobs.unmovedResultsCount}); raise it or start a machine with room, or they are deleted after 24 hours`,
+      )
     if (this.jobs?.lostResultsCount)
       warnings.push(
         `--disk deleted results that may have no backup (units: ${this.jobs.lostResultsCount}); the daemon's log lists them`,

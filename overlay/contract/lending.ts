@@ -40,6 +40,8 @@ export interface LentResource {
 export interface LendingJobs {
   /** How many units without a known complete backup the disk limit has deleted since the daemon started. */
   readonly lostResultsCount?: number
+  /** How many units have results that exceed the disk limit, and that no other node has taken so far. */
+  readonly unmovedResultsCount?: number
   /** Applies the current limits and pause. Resolves once jobs are suspended or resumed. */
   apply(): Promise<void>
   resources(): Readonly<Record<'cores' | 'memory' | 'gpus', LentResource>>

@@ -2,6 +2,8 @@
 
 export const loadLogs = (): Promise<typeof import('./logs.ts')> => import('./logs.ts')
 
+export const loadLosses = (): Promise<typeof import('./losses.ts')> => import('./losses.ts')
+
 export async function loadResultFiles() {
   const [{ get }, { findPlan }, { resultSource }, { listFiles }] = await Promise.all([
     import('./get.ts'),

@@ -2,6 +2,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import {
   commandText,
   attemptsOf,
+  HANDOVER_MS_MAX,
   isFinal,
   ITEMS_INPUT,
   STATE_NAMES,
@@ -28,6 +29,7 @@ import {
   type Names,
 } from '../../client/index.ts'
 import { inLocalTime, durationText, printableLine, sizeText, timeText } from '../../../lib/terminal/index.ts'
+import { loadLosses } from '../results/index.ts'
 import { describeEvent } from './events.ts'
 import { Screen } from './screen.ts'
 import { whyJob } from './why.ts'
@@ -39,6 +41,8 @@ const WATCH_MS = 1_000
 interface JobDetails extends Job {
   /** The reason why a job that has been matched to nodes has not started, or is suspended by one. */
   readonly why?: string
+  /** The results that a machine has deleted to meet its disk limit. */
+  readonly lostResults?: readonly string[]
   readonly names: StateNames
   readonly attempts: readonly Attempt[]
   readonly events: readonly JobEvent[]
@@ -68,7 +72,17 @@ async function fetchDetails(context: CommandContext, name: string): Promise<JobD
     job.state === 'matched' && job.description
       ? (await whyJob(context, job.id)).headline
       : await fetchPause(context, job)
-  return { ...job, ...(why && { why }), names: STATE_NAMES[job.state], attempts: attemptsOf(events), events }
+  const mayHaveLoss =
+    job.description && job.units.some(({ endedAtMs = Infinity }) => Date.now() - endedAtMs >= HANDOVER_MS_MAX)
+  const lostResults = mayHaveLoss ? await (await loadLosses()).findLosses(context, job.id) : []
+  return {
+    ...job,
+    ...(why && { why }),
+    ...(lostResults.length > 0 && { lostResults }),
+    names: STATE_NAMES[job.state],
+    attempts: attemptsOf(events),
+    events,
+  }
 }
 
 /**
@@ -132,6 +146,7 @@ function print({ output }: CommandContext, details: JobDetails, names: Names): v
     })),
     ['unit', 'state', 'node', 'time', 'used', 'reason'],
   )
+  for (const loss of details.lostResults ?? []) output.line(`\nresults lost for ${printableLine(loss)}`)
   if (details.attempts.length > 0) {
     output.line('')
     output.table(

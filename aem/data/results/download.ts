@@ -102,7 +102,13 @@ class Downloader implements Download {
   }
 
   async #planFile(listed: ListedEntry<FileEntry>, name: string): Promise<void> {
-    const { entry, unit } = listed
+    const { entry, unit, absence } = listed
+    if (entry.isOmitted && absence)
+      throw new RoostError(
+        'RESULTS_UNAVAILABLE',
+        `${absence.message}; the file (${entry.bytes} bytes) was too large for the backup`,
+        { hint: absence.hint },
+      )
     if (entry.isOmitted)
       throw new RoostError(
         'RESULTS_UNAVAILABLE',

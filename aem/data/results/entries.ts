@@ -57,7 +57,12 @@ export interface Selection {
 /** A line of a listing. Each unit's entries are followed by `end`, which names the node that has them, or by `error`. */
 export type ListLine = { readonly unitId: UnitId } & (
   | { readonly type: 'entry'; readonly entry: ResultEntry; readonly matched?: readonly string[] }
-  | { readonly type: 'end'; readonly replica: PeerId }
+  | {
+      readonly type: 'end'
+      readonly replica: PeerId
+      /** The error of the unit's own node, if it is up and has deleted the files. */
+      readonly absence?: unknown
+    }
   | { readonly type: 'error'; readonly error: unknown }
 )
 

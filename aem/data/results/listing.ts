@@ -45,6 +45,8 @@ export interface ListedEntry<Entry extends ResultEntry = ResultEntry> {
   readonly unit: ResultUnit
   readonly replica: PeerId
   readonly entry: Entry
+  /** Why the unit's own node no longer has the files, if it has said so. */
+  readonly absence?: RoostError
 }
 
 export interface Listing {
@@ -52,6 +54,8 @@ export interface Listing {
   readonly entries: readonly ListedEntry[]
   /** The units whose results could not be listed. */
   readonly failures: readonly { readonly unit: ResultUnit; readonly error: RoostError }[]
+  /** The units that were listed from a backup because their own node has deleted them. */
+  readonly absences?: Listing['failures']
   /** The selected paths that matched nothing. */
   readonly unmatched: readonly string[]
 }
@@ -64,6 +68,7 @@ export async function listResults(
 ): Promise<Listing> {
   const found = new Map(units.map(({ unitId }): [UnitId, ResultEntry[]] => [unitId, []]))
   const outcomes = new Map<UnitId, PeerId | RoostError>()
+  const absent = new Map<UnitId, RoostError>()
   const unmatched = new Set(selection.paths)
   let count = 0
   await inBatches(Map.groupBy(units, ({ node }) => node).values(), UNITS_PER_REQUEST_MAX, async (batch) => {
@@ -78,6 +83,7 @@ export async function listResults(
           found.get(line.unitId)?.push(line.entry)
           for (const path of line.matched ?? []) unmatched.delete(path)
         } else outcomes.set(line.unitId, line.type === 'end' ? line.replica : errorFromRecord(line.error))
+        if (line.type === 'end' && line.absence) absent.set(line.unitId, errorFromRecord(line.absence))
       }
     } catch (thrown) {
       for (const unitId of unitIds) if (!outcomes.has(unitId)) outcomes.set(unitId, asRoostError(thrown))
@@ -85,12 +91,17 @@ export async function listResults(
   })
   const entries: ListedEntry[] = []
   const failures: Listing['failures'][number][] = []
+  const absences: typeof failures = []
   for (const unit of units) {
+    const absence = absent.get(unit.unitId)
+    if (absence) absences.push({ unit, error: absence })
     const outcome = outcomes.get(unit.unitId) ?? new RoostError('CONNECTION_LOST', 'the file list is incomplete')
     if (outcome instanceof RoostError) failures.push({ unit, error: outcome })
-    else for (const entry of found.get(unit.unitId) ?? []) entries.push({ unit, replica: outcome, entry })
+    else
+      for (const entry of found.get(unit.unitId) ?? [])
+        entries.push({ unit, replica: outcome, entry, ...(absence && { absence }) })
   }
-  return { entries, failures, unmatched: [...unmatched] }
+  return { entries, failures, ...(absences.length > 0 && { absences }), unmatched: [...unmatched] }
 }
 
 /** Lists the results below a directory, including the contents of caches. */

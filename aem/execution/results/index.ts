@@ -24,5 +24,5 @@ export {
 export { SandboxResults, withDeclared, type UnitResults } from './sandbox-results.ts'
 export { Selector } from './selector.ts'
 export { redirectVariables, UnitLog } from './unit-log.ts'
-export { holdsMergedElements, MergedElements } from './merged-elements.ts'
+export { holdsMergedElements, listMergedElements, MergedElements } from './merged-elements.ts'
 export { openWithin, openDirectoryWithin } from './open-within.ts'

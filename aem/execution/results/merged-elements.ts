@@ -65,6 +65,13 @@ export function holdsMergedElements(unitId: UnitId, path: string): boolean {
   return unitId.includes('_') && existsSync(join(path, MERGED))
 }
 
+/** Lists the other elements whose files a unit's directory holds. */
+export function listMergedElements(unitId: UnitId, path: string): UnitId[] {
+  return holdsMergedElements(unitId, path)
+    ? readdirSync(join(path, MERGED)).filter((name) => parseUnitId(name) && !name.endsWith('.spent'))
+    : []
+}
+
 /** Translates an absolute path that a unit wrote down. It may have seen `work` at another path, or before a merge. */
 export function currentPath(path: string, work: string): string {
   if (!path.startsWith('/')) return path

@@ -179,6 +179,11 @@ export const MOVE_AGAIN_MS = 60_000
  * space sooner.
  */
 export const KEEP_MS = 30 * 24 * 3_600_000
+/**
+ * How long a node that is over its disk limit offers results to other nodes before it deletes their only copy. It takes
+ * no jobs meanwhile. One day lets a machine that is off at night return.
+ */
+export const HANDOVER_MS_MAX = 24 * 3_600_000
 
 /** How late expired units may be deleted, so that one wake-up handles a batch. */
 export const EXPIRY_GAP_MS = 60_000

@@ -2,6 +2,7 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { holdsMergedElements, sizesBelow, UnitDirectory } from '../../execution/index.ts'
 import type { UnitId } from '../../protocol/index.ts'
+import type { EvictionState } from './result-eviction.ts'
 
 /** The share of the limit above which caches are emptied, so that they do not crowd out jobs and files. */
 const CACHES_SHARE = 0.9
@@ -97,17 +98,19 @@ export class BackupRepeater {
   }
 }
 
+interface DiscardDependencies extends Pick<DiskLimitDependencies, 'discard' | 'isBackedUp'> {
+  /** Has a unit's results moved to another node, and returns how far that has come. */
+  evict(unitId: UnitId): EvictionState
+  /** Receives the deleted units whose results no node has taken. */
+  onLoss(unitId: UnitId): void
+}
+
 /**
  * Deletes finished units until the files fit, and returns their new size. Units with a complete backup go first, and
- * then the largest, so that the fewest jobs lose their results. Space that is about to be freed anyway counts as
- * free. `onLoss` receives the deleted units that have no known backup.
+ * then the largest, so that the fewest must move. Space that is about to be freed counts as free.
  */
 export async function discardFinished(
-  {
-    discard,
-    isBackedUp,
-    onLoss,
-  }: Pick<DiskLimitDependencies, 'discard' | 'isBackedUp'> & { readonly onLoss: (unitId: UnitId) => void },
+  { discard, isBackedUp, evict, onLoss }: DiscardDependencies,
   { totalBytes, units, holders, unitsBytesMax, softwareBytes }: DiskUse,
   { limitBytes, staying }: { readonly limitBytes: number; readonly staying: ReadonlySet<UnitId> },
 ): Promise<number> {
@@ -119,9 +122,11 @@ export async function discardFinished(
   for (const [unitId, unitBytes] of inOrder) {
     if (bytes - pendingBytes < limitBytes) break
     if (staying.has(unitId)) continue
-    if (await discard(unitId)) {
+    const state = evict(unitId)
+    if (state === 'refused') continue
+    if (state !== 'moving' && (await discard(unitId))) {
       bytes -= unitBytes
-      if (!hasCopy(unitId)) onLoss(unitId)
+      if (state === 'abandoned') onLoss(unitId)
     } else pendingBytes += unitBytes
   }
   return bytes

@@ -29,10 +29,12 @@ import {
   findProtectedResults,
   measureDisk,
   type DiskLimitDependencies,
+  type DiskUse,
 } from './disk-limit.ts'
 import { GuestWatch, SHORT_OF_MEMORY } from './guest-watch.ts'
 import { pauseMarks } from './pause-marks.ts'
 import type { ProcessLimits } from './process-limits.ts'
+import { ResultEviction, type EvictionState } from './result-eviction.ts'
 
 /** The shortest interval between measurements, and that for the disk while no unit runs. */
 const METER_MS = 1_000
@@ -52,6 +54,10 @@ interface JobLendingDependencies extends DiskLimitDependencies {
   readonly capacity: Capacity
   readonly graceMsMax: number
   readonly agent: () => Pick<JobAgent, 'running' | 'reclaim'>
+  /** Resolves once another node has all logs and results in a finished unit's directory. */
+  handOver(unitId: UnitId): Promise<void>
+  /** Records that a unit's results are about to be deleted without a backup. Never rejects. */
+  noteLoss(unitId: UnitId): Promise<void>
 }
 
 interface LentUnit {
@@ -74,8 +80,9 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   readonly #overuse = new WeakMap<UnitDirectory, string>()
   readonly #killed = new WeakSet<UnitDirectory>()
   readonly #backups = new BackupRepeater({ backUpAgain: (unitId) => this.#dependencies.backUpAgain(unitId) })
-  /** Each job's last unit that had to leave for lack of disk. Its files are not results. */
+  /** Each job's last unit that had to leave for lack of disk. Its files are results only if it still succeeded. */
   readonly #shedForDisk = new BoundedMap<JobId, UnitId>(SHED_COUNT_MAX)
+  readonly #eviction: ResultEviction
   readonly #guests = new GuestWatch({
     guests: () => this.#staying().filter(({ order }) => this.#isGuest(order.owner)),
     totalBytes: totalmem(),
@@ -102,6 +109,11 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
 
   constructor(dependencies: JobLendingDependencies) {
     this.#dependencies = dependencies
+    this.#eviction = new ResultEviction({
+      ...dependencies,
+      onMoved: () => (this.#diskMeasuredMs = -Infinity),
+      nowMs: () => performance.now(),
+    })
     dependencies.gpus?.limit(dependencies.lending.limits.gpus)
   }
 
@@ -151,6 +163,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     return this.#dependencies.processLimits.describePriority()
   }
 
+  get unmovedResultsCount(): number {
+    return this.#eviction.refusedCount
+  }
+
   get suspendedCount(): number {
     return this.#units().filter(({ order }) => this.marks.get(order.unitId)).length
   }
@@ -198,6 +214,7 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     if (limits !== this.#applied.limits) {
       this.#applied = { limits, units: new Set(this.#units().map(({ order }) => order.unitId)) }
       this.#diskMeasuredMs = -Infinity
+      if (limits.diskBytes === undefined) this.#eviction.retain(new Set())
       gpus?.limit(limits.gpus)
       clearInterval(this.#timer)
       if (this.limits) this.#timer = setInterval(() => void this.#meter(performance.now()), METER_MS).unref()
@@ -293,7 +310,8 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     const use = await measureDisk(this.#dependencies, limitBytes)
     if (limits !== lending.limits || lending.jobs !== this) return
     const running = this.#units().map(({ order }) => order.unitId)
-    const unfinished = new Set([...running, ...this.#shedForDisk.values()])
+    const shed = [...this.#shedForDisk.values()].filter((id) => use.units.has(id) && !this.#hasSucceeded(id))
+    const unfinished = new Set([...running, ...shed])
     // Running units also keep caches from being emptied, so they must leave before results give way to those.
     const roomBytes = isIdle && running.length === 0 ? use.unitsBytesMax + use.softwareBytes : limitBytes
     const hasResults = (unitId: UnitId): boolean => !unfinished.has(unitId)
@@ -304,11 +322,39 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     const allowedBytes = this.#shedForDisk.size > 0 ? 0 : limitBytes / 2
     void this.#backups.release(results, resultsBytes - allowedBytes, performance.now())
     const staying = new Set([...results.keys(), ...this.#staying().map(({ order }) => order.unitId)])
+    this.diskBytes = await this.#discard(use, { limitBytes, staying, unfinished })
+  }
+
+  /** Deletes units until the files fit, and returns their new size. Results are first moved to another node. */
+  async #discard(
+    use: DiskUse,
+    { unfinished, ...limit }: { limitBytes: number; staying: ReadonlySet<UnitId>; unfinished: ReadonlySet<UnitId> },
+  ): Promise<number> {
+    const { isBackedUp, noteLoss, log } = this.#dependencies
+    const states = new Map<UnitId, EvictionState>()
+    const evict = (unitId: UnitId): EvictionState => {
+      if (unfinished.has(unitId) && !use.holders?.has(unitId)) return 'moved'
+      states.set(unitId, this.#eviction.request(unitId))
+      return states.get(unitId)!
+    }
+    const discard = async (unitId: UnitId): Promise<boolean> => {
+      if (states.get(unitId) === 'abandoned') await noteLoss(unitId)
+      const isDeleted = await this.#dependencies.discard(unitId)
+      if (isDeleted) states.delete(unitId)
+      return isDeleted
+    }
     const onLoss = (unit: UnitId): void => {
       this.lostResultsCount++
-      this.#dependencies.log.warn({ unit }, 'the disk limit deleted results that may have no complete backup')
+      log.warn({ unit }, 'the disk limit deleted results that no other node has taken')
     }
-    this.diskBytes = await discardFinished({ ...this.#dependencies, onLoss }, use, { limitBytes, staying })
+    const bytes = await discardFinished({ isBackedUp, evict, discard, onLoss }, use, limit)
+    this.#eviction.retain(new Set(states.keys()))
+    return bytes
+  }
+
+  #hasSucceeded(unitId: UnitId): boolean {
+    const exit = this.#directoryOf(unitId)?.readExit()
+    return exit?.kind === 'exited' && exit.code === 0
   }
 
   /** Moves or kills units until the others fit within a limit, which protected results have lowered by `resultsBytes`. */

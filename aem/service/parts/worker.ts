@@ -129,6 +129,8 @@ function createLending(
     graceMsMax: settings.graceMsMax,
     agent: () => agent,
     backUpAgain: (unitId) => data().results.backUpAgain(unitId),
+    handOver: (unitId) => data().results.mover.handOver(unitId),
+    noteLoss: (unitId) => data().results.noteLoss(unitId),
     isBackedUp: (unitId) => data().results.isBackedUp(unitId),
     discard: (unitId) => agent.discard(unitId),
     shrinkMemberCaches: async (wantedBytes, neededBytes) => launcher.shrinkMemberCaches?.(wantedBytes, neededBytes),

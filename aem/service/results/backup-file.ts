@@ -234,6 +234,12 @@ export class BackupFile implements UnitResults {
     return entries
   }
 
+  /** Returns whether a file or the start of a log is missing. */
+  async hasGaps(): Promise<boolean> {
+    if (OUTPUT_STREAMS.some((stream) => this.#header[stream].from > 0)) return true
+    return (await this.entries()).some((entry) => entry.type === 'file' && entry.isOmitted)
+  }
+
   /** Returns the size of a file, if its contents are stored. */
   sizeOf(name: string): number | undefined {
     return this.#locate(name)?.bytes

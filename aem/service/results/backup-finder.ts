@@ -3,6 +3,7 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
 import { backupListSchema, boundedJson, type BackupList } from '../http/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
+import { BackupFile } from './backup-file.ts'
 import type { BackupStore } from './backup-store.ts'
 import { isChainTo } from './receipts.ts'
 
@@ -19,10 +20,19 @@ export interface BackupFinderDependencies {
   likelyHolders(jobId: JobId): readonly PeerId[]
 }
 
-/** Finds backups. A node's claim to have one counts only with receipts that start at the node that ran the unit. */
+interface Replica {
+  readonly node: PeerId
+  /** The size of its backup, or 0 if it runs a release that does not say. */
+  readonly bytes: number
+}
+
+/**
+ * Finds backups. A node's claim to have one counts only with receipts that start at the node that ran the unit. The
+ * largest wins, because a node that had no room for all results keeps its earlier backup of some.
+ */
 export class BackupFinder {
   readonly #dependencies: BackupFinderDependencies
-  readonly #searches = new Map<string, Promise<ReadonlyMap<UnitId, PeerId>>>()
+  readonly #searches = new Map<string, Promise<ReadonlyMap<UnitId, Replica>>>()
 
   constructor(dependencies: BackupFinderDependencies) {
     this.#dependencies = dependencies
@@ -35,18 +45,29 @@ export class BackupFinder {
     const backups = found.filter((backup) => backup.node === node)
     const chain = await store.chainOf(node, jobId)
     const unitIds = backups.map(({ unitId }) => unitId)
-    return { receipt: backups[0]?.receipt ?? '', unitIds, ...(chain && { chain: [...chain] }) }
+    const sizes = backups.map(({ bytes }) => bytes)
+    return { receipt: backups[0]?.receipt ?? '', unitIds, sizes, ...(chain && { chain: [...chain] }) }
   }
 
   /** Returns the node that has the backup of a unit that ran on `node`, if one is reachable. */
   async replicaOf(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
     const { host, store } = this.#dependencies
-    if (await store.get(node, unitId)) return host.self
-    return this.otherReplicaOf(node, unitId)
+    const own = await store.get(node, unitId)
+    if (!own) return this.otherReplicaOf(node, unitId)
+    // Reading a damaged backup reports the damage.
+    const hasGaps = await BackupFile.open(store.pathOf(own))
+      .then((file) => file.hasGaps())
+      .catch(() => false)
+    const other = hasGaps ? await this.#largest(node, unitId) : undefined
+    return other && other.bytes > own.bytes ? other.node : host.self
   }
 
   /** Like `replicaOf`, but ignores this node's own copy. */
   async otherReplicaOf(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
+    return (await this.#largest(node, unitId))?.node
+  }
+
+  async #largest(node: PeerId, unitId: UnitId): Promise<Replica | undefined> {
     const jobId = submittedIdOf(unitId)
     const key = `${jobId} ${node}`
     const search =
@@ -61,15 +82,18 @@ export class BackupFinder {
     this.#searches.clear()
   }
 
-  async #search(jobId: JobId, node: PeerId): Promise<ReadonlyMap<UnitId, PeerId>> {
+  async #search(jobId: JobId, node: PeerId): Promise<ReadonlyMap<UnitId, Replica>> {
     const { host, controllers, likelyHolders } = this.#dependencies
     const living = await controllers.everyNode()
     const others = [...new Set([...likelyHolders(jobId), ...living])].filter((id) => id !== node && id !== host.self)
-    const replicas = new Map<UnitId, PeerId>()
+    const replicas = new Map<UnitId, Replica>()
     const read = async (response: Response, replica: PeerId): Promise<void> => {
-      const { receipt, chain, unitIds } = backupListSchema.parse(await boundedJson(response, LIST_BYTES_MAX))
-      if (isChainTo(replica, chain ?? [{ holder: replica, receipt }], { jobId, node }, host.runtime.crypto))
-        for (const unitId of unitIds) replicas.set(unitId, replica)
+      const { receipt, chain, unitIds, sizes } = backupListSchema.parse(await boundedJson(response, LIST_BYTES_MAX))
+      if (!isChainTo(replica, chain ?? [{ holder: replica, receipt }], { jobId, node }, host.runtime.crypto)) return
+      for (const [at, unitId] of unitIds.entries()) {
+        const bytes = sizes?.[at] ?? 0
+        if (bytes >= (replicas.get(unitId)?.bytes ?? 0)) replicas.set(unitId, { node: replica, bytes })
+      }
     }
     await controllers.askEach(others, `/result-backups/${jobId}?node=${node}`, read, { timeoutMs: ASK_TIMEOUT_MS })
     return replicas

@@ -17,6 +17,7 @@ import { decodeStatement, type ReadAccess, type Reading } from '../http/index.ts
 import { withHash, type BackupFile, type ReadBackup } from './backup-file.ts'
 import type { Arrival } from './backup-receiver.ts'
 import type { BackupStore } from './backup-store.ts'
+import type { LostResults } from './lost-results.ts'
 import { OpenBackups } from './open-backups.ts'
 
 /** A request for the results of one job, with the owner's signed read request or the submission of a later job. */
@@ -33,6 +34,7 @@ export interface HeldResultsDependencies {
   readonly self: PeerId
   readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf' | 'journals'>
   readonly store: BackupStore
+  readonly lost: Pick<LostResults, 'explain'>
   readonly folders: Pick<FolderService, 'inputsOf'>
   readonly readers: ReadAccess
   readonly check: CheckStatement
@@ -128,6 +130,8 @@ export class HeldResults {
       this.#requireReader(unitId, element.owner, call)
       return element
     }
+    const loss = launcher.orderOf(unitId) ? undefined : this.#dependencies.lost.explain(unitId)
+    if (loss) throw loss
     const [directory, order] = [launcher.directoryOf(unitId), launcher.orderOf(unitId)!]
     this.#requireReader(unitId, order.owner, call)
     return new SandboxResults(order, directory)

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Host, MovedResults } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
-import { UnitDirectory, type BackEnd } from '../../execution/index.ts'
+import { listMergedElements, UnitDirectory, type BackEnd } from '../../execution/index.ts'
 import { submittedIdOf, type UnitId } from '../../protocol/index.ts'
 import { packUnit } from './backup-file.ts'
 import type { BackupFinder } from './backup-finder.ts'
@@ -32,7 +32,7 @@ interface Move {
 
 /**
  * Copies the logs and results of all finished units to other nodes, whatever their size, before this one leaves. That
- * includes the backups that it holds for nodes that have left earlier.
+ * includes the backups that it holds for nodes that have left earlier. The disk limit moves single units.
  */
 export class ResultMover {
   readonly #dependencies: ResultMoverDependencies
@@ -67,15 +67,31 @@ export class ResultMover {
     }
   }
 
+  /** Resolves once another node has confirmed that it has everything in a finished unit's directory. */
+  async handOver(unitId: UnitId): Promise<void> {
+    const { host, finder } = this.#dependencies
+    const unitIds = this.unitsIn(unitId)
+    for (const id of unitIds) await this.#copy(id)
+    finder.forget()
+    for (const id of unitIds) await this.#requireCopy({ node: host.self, unitId: id })
+  }
+
+  /** Lists the units whose files are in a unit's directory, which can be an array's journal or hold merged elements. */
+  unitsIn(unitId: UnitId): UnitId[] {
+    const { launcher } = this.#dependencies
+    const journaled = launcher.journals?.unitsIn(unitId)
+    if (journaled) return [...journaled]
+    if (!launcher.orderOf(unitId)) return []
+    return unitId.includes('_') ? [unitId, ...listMergedElements(unitId, launcher.directoryOf(unitId).path)] : [unitId]
+  }
+
   async #listFinished(): Promise<UnitId[]> {
-    const { host, launcher, running } = this.#dependencies
+    const { host, running } = this.#dependencies
     const listed = await Promise.all(
       ['units', 'batch'].map((name) => UnitDirectory.list(join(host.dataDir, name)).catch(() => [])),
     )
     const unfinished = new Set(running())
-    const unitsIn = (id: UnitId): Iterable<UnitId> =>
-      launcher.journals?.unitsIn(id) ?? (launcher.orderOf(id) ? [id] : [])
-    return [...new Set(listed.flat().flatMap(({ unitId }) => [...unitsIn(unitId)]))].filter(
+    return [...new Set(listed.flat().flatMap(({ unitId }) => this.unitsIn(unitId)))].filter(
       (unitId) => !unfinished.has(unitId),
     )
   }
@@ -107,7 +123,7 @@ export class ResultMover {
     await sender.sendNow(order, backup)
   }
 
-  async #requireCopy({ node, unitId }: Move): Promise<void> {
+  async #requireCopy({ node, unitId }: Pick<Move, 'node' | 'unitId'>): Promise<void> {
     const holder = await this.#dependencies.finder.otherReplicaOf(node, unitId)
     if (holder === undefined) throw new RoostError('DISK_FULL', 'no other machine has kept a backup')
   }

@@ -49,16 +49,19 @@ export class ResultRouter {
       else moved.push({ unitId, replica })
     }
     const begun = new Set<UnitId>()
+    const absences = new Map<UnitId, unknown>()
     for await (const line of this.#listAt(node, { ...request, unitIds: direct }, call)) {
       const { unitId } = line
       const isGone = line.type === 'error' && !begun.has(unitId) && GONE_CODES.has(errorFromRecord(line.error).code)
       const replica = isGone ? await finder.replicaOf(node, unitId) : undefined
       begun.add(unitId)
+      if (isGone && errorFromRecord(line.error).code === 'UNIT_NOT_FOUND') absences.set(unitId, line.error)
       if (replica !== undefined) moved.push({ unitId, replica })
       else yield isGone ? { ...line, error: withoutBackup(errorFromRecord(line.error)).toJSON() } : line
     }
     for (const [replica, units] of Map.groupBy(moved, (unit) => unit.replica))
-      yield* this.#listAt(replica, { ...request, unitIds: units.map(({ unitId }) => unitId) }, call)
+      for await (const line of this.#listAt(replica, { ...request, unitIds: units.map(({ unitId }) => unitId) }, call))
+        yield line.type === 'end' && absences.has(line.unitId) ? { ...line, absence: absences.get(line.unitId) } : line
   }
 
   async read(request: FileRequest, call: ResultCall): Promise<AsyncIterable<Uint8Array>> {

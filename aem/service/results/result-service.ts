@@ -17,6 +17,7 @@ import { BackupSender } from './backup-sender.ts'
 import { backupBatch, BackupStore } from './backup-store.ts'
 import { HeldResults } from './held-results.ts'
 import { inheritResults } from './inherited-results.ts'
+import { LostResults } from './lost-results.ts'
 import { OutputCopies } from './output-copies.ts'
 import { RemoteResults } from './remote-results.ts'
 import { ResultMover } from './result-mover.ts'
@@ -55,6 +56,7 @@ export class ResultService {
   readonly #receiver: BackupReceiver
   readonly #handover: BackupHandover
   readonly #copies: OutputCopies
+  readonly #lost: LostResults
 
   constructor(dependencies: ResultServiceDependencies) {
     const { host, launcher, controllers, folders, logGroups, storeBytes, backupBytes, keepMs = KEEP_MS } = dependencies
@@ -81,7 +83,8 @@ export class ResultService {
       pack: (order) => packUnit(order, launcher, backupBytes),
     })
     this.plans = new ResultPlans({ ...dependencies, store })
-    this.held = new HeldResults({ ...dependencies, store })
+    this.#lost = new LostResults(host)
+    this.held = new HeldResults({ ...dependencies, store, lost: this.#lost })
     this.finder = new BackupFinder({ host, controllers, store, likelyHolders })
     const hasRoomFor = (bytes: number): boolean => store.hasRoomFor(bytes)
     const copies = (this.#copies = new OutputCopies({ directory: host.dataDir, bytesMax: backupBytes, hasRoomFor }))
@@ -156,6 +159,15 @@ export class ResultService {
       }
     } catch (error) {
       host.log.warn({ unit: unitId, error }, 'failed to back up the results of a unit')
+    }
+  }
+
+  /** Records that the disk limit is about to delete a unit's directory without a backup. Never rejects. */
+  async noteLoss(unitId: UnitId): Promise<void> {
+    try {
+      await this.#lost.add(this.mover.unitsIn(unitId))
+    } catch (error) {
+      this.#dependencies.host.log.warn({ unit: unitId, error }, 'failed to record the loss of results')
     }
   }
 

@@ -4,7 +4,7 @@ import { actions } from '../commands/index.ts'
 
 const CONDITION_HELP = `
 Limits apply to all jobs together, including yours. Flags that you omit keep their values.
-To stay within --disk, the machine deletes caches and then the sandboxes of finished jobs.
+To stay within --disk, the machine deletes caches, and moves finished jobs' results to others.
 
 Names in --when:
   Hour, Minute   local time: 0 to 23, and 0 to 59

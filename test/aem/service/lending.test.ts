@@ -1,5 +1,6 @@
 import { mkdirSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { ownerLoadBetween, type CpuSample } from '../../../aem/execution/lending/owner-cpu.ts'
 import type { ProcessRow } from '../../../aem/execution/metering/index.ts'
@@ -9,7 +10,9 @@ import {
   findProtectedResults,
   measureDisk,
 } from '../../../aem/service/lending/disk-limit.ts'
+import { listMergedElements } from '../../../aem/execution/index.ts'
 import { findOveruse } from '../../../aem/service/lending/job-lending.ts'
+import { ResultEviction } from '../../../aem/service/lending/result-eviction.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 
 function row(pid: number, parentId: number, ownMs: number, childrenMs = 0): ProcessRow {
@@ -51,7 +54,7 @@ test.each([
   const deleted: string[] = []
   const discard = async (unitId: string): Promise<boolean> => unitId !== 'recent' && deleted.push(unitId) > 0
   const use = { totalBytes: 100 + softwareBytes, units, softwareBytes, unitsBytesMax: limitBytes - softwareBytes }
-  await discardFinished({ discard, isBackedUp: () => false, onLoss() {} }, use, {
+  await discardFinished({ discard, isBackedUp: () => false, evict: () => 'moved', onLoss() {} }, use, {
     limitBytes,
     staying: new Set(['running']),
   })
@@ -59,13 +62,17 @@ test.each([
 })
 
 test.each([
-  ['spares the only copy of results if it can', 35, ['copied'], []],
-  ['reports deleting the only copy of results', 25, ['copied', 'sole'], ['sole']],
-])('the disk limit %s', async (_, limitBytes, expected, reported) => {
+  ['spares the only copy of results if it can', 35, 'abandoned', ['copied'], []],
+  ['keeps results while they move', 25, 'moving', ['copied'], []],
+  ['keeps results that no node has taken yet', 25, 'refused', ['copied'], []],
+  ['deletes results that have moved', 25, 'moved', ['copied', 'sole'], []],
+  ['reports deleting the only copy of results', 25, 'abandoned', ['copied', 'sole'], ['sole']],
+] as const)('the disk limit %s', async (_, limitBytes, state, expected, reported) => {
   const [deleted, warnings]: [string[], string[]] = [[], []]
   const dependencies = {
     discard: async (unitId: string) => deleted.push(unitId) > 0,
     isBackedUp: (unitId: string) => unitId === 'copied',
+    evict: (unitId: string) => (unitId === 'sole' ? state : 'moved'),
     onLoss: (unitId: string) => void warnings.push(unitId),
   }
   const units = new Map(Object.entries({ sole: 30, copied: 10 }))
@@ -87,6 +94,7 @@ test("the disk limit does not take an element's backup for that of the elements 
     clearCaches: async () => {},
     discard: async (unitId: string) => deleted.push(unitId) > 0,
     isBackedUp: () => true,
+    evict: (unitId: string) => (unitId === holder ? ('abandoned' as const) : ('moved' as const)),
     onLoss: (unitId: string) => void warnings.push(unitId),
   }
   await discardFinished(dependencies, await measureDisk(dependencies, 0), { limitBytes: 0, staying: new Set() })
@@ -128,4 +136,38 @@ test('results without a known backup are sent again, oldest first and at most on
   expect(await release(40, 0)).toEqual(['a', 'b'])
   expect(await release(40, 1_000)).toEqual(['c'])
   expect(await release(10, 3_600_000)).toEqual(['a'])
+})
+
+test('the elements that are merged into a directory are listed, so that they move with it', () => {
+  const path = temporaryDirectory()
+  const [holder, merged, spent] = [1, 2, 3].map((element) => `${'a'.repeat(26)}_${element}.1.0`)
+  for (const name of [merged!, 'blank', `${spent}.spent`]) mkdirSync(join(path, 'elements', name), { recursive: true })
+  expect(listMergedElements(holder!, path)).toEqual([merged])
+})
+
+test('results are given up only after a day of refusals, and an old confirmation is repeated', async () => {
+  const HOUR_MS = 3_600_000
+  let [nowMs, isTaken] = [0, false]
+  const eviction = new ResultEviction({
+    handOver: () => (isTaken ? Promise.resolve() : Promise.reject(new Error('full'))),
+    onMoved() {},
+    nowMs: () => nowMs,
+    log: { warn() {} },
+  })
+  const statesAt = async (hours: number): Promise<string[]> => {
+    nowMs = hours * HOUR_MS
+    const before = eviction.request('unit')
+    await nextTurn()
+    return [before, eviction.request('unit')]
+  }
+  expect(await statesAt(0)).toEqual(['moving', 'refused'])
+  expect(await statesAt(23)).toEqual(['refused', 'refused'])
+  expect(eviction.refusedCount).toBe(1)
+  expect(await statesAt(24)).toEqual(['refused', 'abandoned'])
+  eviction.retain(new Set())
+  expect(await statesAt(25)).toEqual(['moving', 'refused'])
+  isTaken = true
+  expect(await statesAt(50)).toEqual(['refused', 'moved'])
+  isTaken = false
+  expect(await statesAt(51)).toEqual(['moving', 'refused'])
 })
