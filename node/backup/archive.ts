@@ -26,6 +26,8 @@ const manifestShape = shape.record({
   node: shape.optional(
     shape.record({ id: shape.peerId, name: shape.text(1_024), grid: shape.text(256), hasFiles: shape.boolean }),
   ),
+  /** The node's remembered flags. Absent in backups of releases before 0.4. */
+  flags: shape.optional(shape.list(shape.record({ name: shape.text(32), text: shape.text(8_192) }), 32)),
 })
 export type Manifest = ShapeOf<typeof manifestShape>
 

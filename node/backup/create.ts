@@ -3,10 +3,11 @@ import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import type { Plugin } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { gridIn } from '../config/index.ts'
 import { hasGrid, readMarker, requireStartable, syncDirectory, writeMarker } from '../data/index.ts'
 import { loadKey } from '../keys/index.ts'
+import { rememberedFlags } from '../service/index.ts'
 import { BACKUP_FORMAT, readArchive, writeArchive, type Manifest, type Progress } from './archive.ts'
 import { Walk } from './walk.ts'
 
@@ -94,6 +95,17 @@ function describe({ dataDir, userDir, isUserOnly, hasFiles, warn, name = hostnam
     createdAtMs: Date.now(),
     ...(user && { user }),
     ...(id && { node: { id, name: last?.name ?? name, grid: gridIn(dataDir)?.name ?? '', hasFiles } }),
+    ...(id && { flags: listFlags(dataDir, warn) }),
+  }
+}
+
+/** Lists the remembered flags. The recorded variables stay out, because they describe this machine and hold passwords. */
+function listFlags(dataDir: string, warn: BackupOptions['warn']): NonNullable<Manifest['flags']> {
+  try {
+    return Object.entries(rememberedFlags(dataDir, {})).map(([name, text]) => ({ name, text }))
+  } catch (thrown) {
+    warn(`the node's flags are not saved: ${asRoostError(thrown).message}`)
+    return []
   }
 }
 

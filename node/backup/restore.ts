@@ -1,9 +1,11 @@
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
+import { hostname } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import { gridIn } from '../config/index.ts'
 import { isAlive, makePrivateDirectory, mapDiskError, readMarker, syncDirectory } from '../data/index.ts'
+import { restoreLaunch } from '../service/index.ts'
 import { readArchive, type Manifest } from './archive.ts'
 import type { BackupOptions } from './create.ts'
 import { requireStopped, SetAside, stateIn, whileReplacing, writeRestoredMarker } from './replace.ts'
@@ -49,6 +51,7 @@ export async function restoreBackup(file: string, options: BackupOptions): Promi
         for (const name of stateIn(dataDir, userDir)) await dataAside.move(name)
         for (const name of readdirSync(data)) await rename(join(data, name), join(dataDir, name))
         await restoreUser()
+        await restoreLaunch(dataDir, flagsIn(manifest))
       })
     for (const store of declaredPaths(options.plugins, (layout) => layout.store?.path))
       for (const path of dataAside.paths.map((aside) => join(aside, store)))
@@ -63,6 +66,12 @@ export async function restoreBackup(file: string, options: BackupOptions): Promi
   } finally {
     for (const path of staged) await rm(path, { recursive: true, force: true })
   }
+}
+
+/** Returns the flags for the restored node. An older backup has only the node's name. */
+function flagsIn({ flags, node }: Manifest): Record<string, string> {
+  const saved = Object.fromEntries((flags ?? []).map(({ name, text }) => [name, text]))
+  return node && node.name !== hostname() ? { name: node.name, ...saved } : saved
 }
 
 /** Deletes what a killed restore had extracted, which could leave no space for the next attempt. */

@@ -15,6 +15,7 @@ export {
   keptVariables,
   readLaunch,
   rememberedFlags,
+  restoreLaunch,
   saveLaunch,
   type Launch,
   type RememberedFlags,

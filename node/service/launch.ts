@@ -98,3 +98,21 @@ export async function saveLaunch(dataDir: string, { flags, config, env }: Launch
   await writeFileAtomic(file, text)
   return true
 }
+
+/** Remembers a backup's flags. Those that this directory has already describe this machine, and stay, except the name. */
+export async function restoreLaunch(dataDir: string, saved: Readonly<Record<string, string>>): Promise<void> {
+  const known = REMEMBERED.flatMap((name) => (saved[name] === undefined ? [] : [[name, saved[name]]]))
+  if (known.length === 0) return
+  const { config, ...flags }: RememberedFlags = Object.fromEntries(known)
+  let own: Launch | undefined
+  try {
+    own = readLaunch(dataDir)
+  } catch {
+    // A restore replaces a damaged record.
+  }
+  await saveLaunch(dataDir, {
+    flags: { ...flags, ...own?.flags, ...(flags.name !== undefined && { name: flags.name }) },
+    config: own?.config ?? config,
+    env: own?.env ?? {},
+  })
+}

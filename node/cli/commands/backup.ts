@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { parseTicket, RoostError, shellWord } from '../../../overlay/index.ts'
+import { parseTicket, RoostError } from '../../../overlay/index.ts'
 import { ProgressLine, sizeText, timeText } from '../../../lib/terminal/index.ts'
 import {
   createBackup,
@@ -52,8 +52,9 @@ export async function restore(session: Session, [file]: readonly string[], flags
   output.line(`restored ${node ? contentsOf(restored) : 'your keys'} from ${timeText(restored.createdAtMs)}`)
   for (const path of restored.setAside) output.line(`what was there before is now in ${path}`)
   if (node) {
-    const name = node.name === (await session.settings()).name ? '' : ` --name ${shellWord(node.name)}`
-    output.progress(`make sure that the original is off, then run \`roost up --detach${name}\` and \`roost doctor\``)
+    if (!restored.flags)
+      output.progress('this backup is too old to hold flags such as --listen and --port; give them again', 'warning')
+    output.progress('make sure that the original is off, then run `roost up --detach` and `roost doctor`')
   } else if (await ownDaemonStatus(dataDir, signal))
     output.progress('if the daemon has been started since the keys were lost, restart it')
 }
