@@ -11,7 +11,9 @@ export function entryColumns(
 ): Column<Entry>[] {
   const sizeOf = ({ type, sizeBytes }: Entry): number | undefined => (type === 'file' ? sizeBytes : undefined)
   const remove = async (name: string, isDirectory: boolean): Promise<void> => {
-    const message = isDirectory ? 'Only an empty folder can be deleted.' : 'You can get it back only from a snapshot.'
+    const message = isDirectory
+      ? 'Only an empty folder can be deleted.'
+      : "It goes to the volume's trash, unless that is off. The command “roost fs undelete” brings it back from there."
     if (await confirm({ title: `Delete ${displayName(name)}?`, message, confirmLabel: 'Delete', danger: true }))
       await api.post(volumeRoute(volume, '/changes'), { type: 'remove', path: joinPath(path, name), isDirectory })
   }
