@@ -39,6 +39,7 @@ import {
   listLinks,
   measureLink,
   type HealthDependencies,
+  TURNED_AWAY,
 } from './health/index.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import {
@@ -109,7 +110,9 @@ export class DaemonCore implements Core {
         state: node.state,
         lastSeenAtMs: lastSeenAtMs(node, network.runtime),
       }))
-    const unreachedPeers = this.#parts.reconnection.unreached()
+    const { isTurnedAway } = this.#parts.link
+    if (isTurnedAway) warnings.push(`${TURNED_AWAY.detail}; see \`roost doctor\``)
+    const unreachedPeers = isTurnedAway ? [] : this.#parts.reconnection.unreached()
     return {
       id: network.self,
       name: discovery.own().name,
@@ -145,7 +148,8 @@ export class DaemonCore implements Core {
   }
 
   outages(): ReturnType<Core['outages']> {
-    const { groups, discovery, plugins } = this.#parts
+    const { groups, discovery, plugins, link } = this.#parts
+    if (link.isTurnedAway) return Promise.resolve([])
     return listOutages({ groups, nodes: discovery, workload: plugins.service<Workload | undefined>('roost.workload') })
   }
 

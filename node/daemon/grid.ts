@@ -66,6 +66,7 @@ export async function enterGrid(
       return (await linked.promise).check(peer, presented, pull).catch(refuse('node.connect', peer))
     },
     catchUp: (peer, pull) => entered().admission.catchUp(peer, pull),
+    onFailed: (error) => void linked.promise.then((link) => link.noteRefusal(error)),
     answerPull: (peer, request) => entered().admission.answerPull(peer, request),
     join: (peer, request) =>
       entered()

@@ -96,8 +96,9 @@ export class IdentityGuard {
           })
         return { ...admitted, run: instance.run, onAdmitted: () => this.#registry?.connected(peer, instance) }
       },
-      onFailed: ({ data }) => {
-        const where = this.#instance.originalIn(data?.['objection'])
+      onFailed: (error) => {
+        inner.onFailed?.(error)
+        const where = this.#instance.originalIn(error.data?.['objection'])
         if (where !== undefined && !this.#eviction) void this.#evict(where)
       },
     }

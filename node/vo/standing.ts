@@ -39,7 +39,10 @@ export function requireStanding(
   const standing = view.standingOf(kind, id)
   if (standing === 'active' || (standing === 'unknown' && !isSelfSigned && view.trustsAuthority)) return
   if (kind === 'node' && view.nodes.get(id)?.hasLeft)
-    throw new RoostError('CREDENTIAL_INVALID', `node ${id} has left the grid`, { hint: 'join again with a new ticket' })
+    throw new RoostError('CREDENTIAL_INVALID', `node ${id} has left the grid`, {
+      hint: 'join again with a new ticket',
+      data: { left: id },
+    })
   const why = standing === 'void' ? 'was invited by a member who has been removed' : "is not in the grid's roster"
   throw new RoostError('CREDENTIAL_INVALID', `${kind} ${id} ${why}`)
 }

@@ -13,7 +13,7 @@ import { RECONNECT_HINT } from '../reconnect/index.ts'
 import { checkCertificate, checkRenewal } from './certificate-check.ts'
 import { checkClock } from './clock-check.ts'
 import { checkLimits } from './limits-check.ts'
-import { checkMembership } from './membership-check.ts'
+import { TURNED_AWAY, checkMembership } from './membership-check.ts'
 import type { RosterLink } from '../membership/index.ts'
 import { checkReach, type NetCheckDependencies } from './net-check.ts'
 import { checkTasks } from './task-check.ts'
@@ -40,7 +40,7 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly vo: Vo
   readonly identity: Pick<IdentityGuard, 'checks'>
   readonly restored: Pick<RestoredState, 'checks'> | undefined
-  readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
+  readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies' | 'isTurnedAway'>
   readonly groups: Pick<DaemonGroups, 'list' | 'recovery'>
   readonly plugins: PluginHost
   readonly quotas: Pick<QuotaAdmin, 'checks'>
@@ -59,9 +59,11 @@ const checkInstallation = watchInstallation()
 /** Runs the daemon's read-only health checks for `roost doctor`. */
 export async function checkHealth(parts: HealthDependencies): Promise<DoctorReply> {
   const tasks = [...(parts.network.runtime.tasks ?? [])].sort((one, other) => one.name.localeCompare(other.name))
+  const { isTurnedAway } = parts.link
   return {
     checks: [
-      ...(parts.client ? [] : [checkListening(parts), checkPeers(parts)]),
+      ...(parts.client ? [] : [checkListening(parts)]),
+      ...(isTurnedAway ? [TURNED_AWAY] : parts.client ? [] : [checkPeers(parts)]),
       checkReach(parts),
       ...checkBans(parts),
       checkRefusals(parts),
@@ -83,12 +85,12 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
         parts.network.self,
         parts.link.outdated().map((id) => parts.discovery.get(id)?.name ?? id),
       ),
-      ...(parts.client ? [] : await (await parts.recovery()).checks()),
+      ...(parts.client || isTurnedAway ? [] : await (await parts.recovery()).checks()),
       ...checkLimits(parts.vo, { groupsCount: parts.groups.list().length, wallMs: Date.now() }),
       ...(await parts.quotas.checks()),
       ...(await checkPlugins(parts)),
       ...(await parts.identity.checks(parts.vo)),
-      ...(parts.restored?.checks() ?? []),
+      ...(isTurnedAway ? [] : (parts.restored?.checks() ?? [])),
       ...checkTasks(tasks),
       ...checkSensors(parts),
       ...parts.reloader.checks,

@@ -4,6 +4,14 @@ import { requireStanding } from '../../vo/index.ts'
 
 type Check = DoctorReply['checks'][number]
 
+/** The check for a node that its peers refuse because it has left, which its own roster does not know. */
+export const TURNED_AWAY = {
+  name: 'membership',
+  state: 'failed',
+  detail: 'the other nodes refuse this one: it has left the grid, and runs from an earlier backup or copy',
+  hint: 'to join again, run `roost down`, and `roost node reset-identity TICKET --force` with a ticket from `roost invite`',
+} as const satisfies Check
+
 /** Reports whether this node is still in the grid, and whether administration would survive the loss of a machine. */
 export function checkMembership(view: RosterView, self: PeerId, outdatedNames: readonly string[]): Check[] {
   try {

@@ -39,6 +39,7 @@ export class RosterLink {
   readonly #unwatch: () => void
   #successors = (): readonly PeerId[] => []
   #renewing: Promise<void> | undefined
+  #isSaidToHaveLeft = false
 
   constructor({ vo, network, log, hasJustJoined }: { vo: Vo; network: Network; log: Log; hasJustJoined: boolean }) {
     this.#vo = vo
@@ -109,8 +110,19 @@ export class RosterLink {
     const confirm = async (): Promise<void> => {
       await this.#catchUp.confirm(peer)
       admission.check(peer, presented)
+      this.#isSaidToHaveLeft = false
     }
     return { ...admitted, confirm }
+  }
+
+  /** Notes why an admission failed. A node that has left gets no roster, so only a refusal can tell a restored one. */
+  noteRefusal({ data }: RoostError): void {
+    if (data?.['left'] === this.#network.self) this.#isSaidToHaveLeft = true
+  }
+
+  /** Whether peers refuse this node because it has left the grid. Their word is not signed, so only reports use it. */
+  get isTurnedAway(): boolean {
+    return this.#isSaidToHaveLeft && this.#network.connected().length === 0
   }
 
   /** Fetches certificates for a joining node from the first machine, or returns undefined if that fails. */

@@ -1,8 +1,10 @@
 import { cpSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
+import { rememberedFlags } from '../../../node/service/index.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { gridOf, stablePort, type Member } from '../../support/machines.ts'
+import { findFreePort } from '../../support/ports.ts'
 import { untilCaughtUp } from '../../support/procedures.ts'
 
 /** Follows the procedures of docs/operations/upgrade.md. The tests of each grid build on each other. */
@@ -168,5 +170,34 @@ describe('a grid of three', () => {
       'it answers',
       async () => (await first.machine.ask('/find', { where: 'Name == "moved"' })).nodes[0]?.id === third.id,
     )
+  })
+})
+
+describe('a node that was started with flags', () => {
+  afterAll(endAll)
+
+  test('gets them back from a backup, and learns that it has left the grid since', async () => {
+    const [{ machine: first }] = await gridOf(1, machines, stablePort)
+    const [original, spare] = [newMachine(), newMachine()]
+    const port = String(await findFreePort())
+    const flags = ['--name', 'mb', '--listen', '127.0.0.1', '--port', port]
+    await original.up('--join', (await first.json('invite')).ticket, ...flags)
+    await original.untilAlive(2)
+    const { file } = await original.json('backup')
+    await original.json('leave', '--force')
+
+    await spare.json('restore', file)
+    for (const name of ['ROOST_NAME', 'ROOST_LISTEN', 'ROOST_PORT']) delete spare.env[name]
+    expect(rememberedFlags(spare.dataDir, spare.env)).toEqual({ name: 'mb', listen: '127.0.0.1', port })
+    await spare.up()
+    expect(await spare.ask('/status')).toMatchObject({ name: 'mb', addresses: [expect.stringContaining(port)] })
+    await until('it is refused', async () => (await spare.run('status')).stdout.includes('it has left the grid'))
+    const [status, doctor] = [await spare.run('status'), await spare.run('doctor')]
+    expect(doctor.stdout).toContain('it has left the grid')
+    expect(status.stdout + doctor.stdout).not.toMatch(/cannot reach|switch on|roost recover/)
+
+    await spare.json('down')
+    await spare.json('node', 'reset-identity', (await first.json('invite')).ticket, '--force')
+    await spare.untilAlive(2)
   })
 })
