@@ -95,7 +95,7 @@ test('it holds no replica, file, backup or ticket, so the grid works on after it
   for (const words of [
     ['ps', '--all'],
     ['fs', 'ls'],
-    ['sql', 'select name from volumes'],
+    ...['volumes', 'jobs', 'nodes'].map((table) => ['sql', `select count(*) from ${table}`]),
   ])
     expect(await server.run(...words)).toMatchObject({ status: 0, stderr: '' })
 })

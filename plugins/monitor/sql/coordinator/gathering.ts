@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { NodeInfo, TablePartition } from '../../../../overlay/contract/index.ts'
-import { asRoostError, fanOut, RoostError, type CallEnv, type PeerId } from '../../../../overlay/index.ts'
+import { asRoostError, fanOut, isEphemeral, RoostError, type CallEnv, type PeerId } from '../../../../overlay/index.ts'
 import type { UnreachedNode } from '../../shared/index.ts'
 import type { PlannedScan } from '../plan/index.ts'
 import { decodeRows, outputColumns, type Row, type Value } from '../scan/index.ts'
@@ -41,7 +41,8 @@ export class Gathering {
     limits: { signal: AbortSignal; untilMs: number; fanOut?: number | undefined },
   ) {
     this.#env = env
-    this.#nodes = nodes
+    // An ephemeral node that is off has kept nothing.
+    this.#nodes = nodes.filter((node) => node.state === 'alive' || !isEphemeral(node))
     this.#signal = limits.signal
     this.#untilMs = limits.untilMs
     this.#fanOut = limits.fanOut
