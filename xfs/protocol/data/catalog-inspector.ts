@@ -82,6 +82,7 @@ export class CatalogInspector implements GroupInspector<Catalog> {
     const { losses, warnings }: Pick<GroupContents, 'losses' | 'warnings'> = { losses: [], warnings: [] }
     if (damaged.size > 0) losses.push(`${filesText(damaged.size)} with data that no remaining machine has`)
     if (inSnapshots > 0) losses.push(`${filesText(inSnapshots)} in snapshots with data that no remaining machine has`)
+    if (leaving !== undefined) warnings.push(...describeArchives(catalog, leaving))
     if (thinCount > 0) warnings.push(`files have fewer than ${copiesCount} copies until more machines join`)
     if (targets.length < quorumCount && leaving !== undefined)
       (down.has(leaving) ? warnings : losses).push(
@@ -172,4 +173,16 @@ function recordRebuild({ volume, rebuilds, rows }: Catalog, { successor, owner, 
 
 function filesText(count: number): string {
   return count === 1 ? '1 file' : `${count} files`
+}
+
+/** Warns of each archive that a volume reaches through a machine that is leaving. */
+function describeArchives(catalog: Catalog, leaving: PeerId): string[] {
+  const freedCounts = new Map<string, number>()
+  for (const [, { node, archive, isFreed }] of catalog.rows.archived.entriesFrom(''))
+    if (catalog.peerOf(node) === leaving) freedCounts.set(archive, (freedCounts.get(archive) ?? 0) + (isFreed ? 1 : 0))
+  return Array.from(
+    freedCounts,
+    ([archive, count]) =>
+      `archive ${archive} is reached through this machine${count > 0 ? `, and has the only copy of ${filesText(count)}` : ''}; configure it on another machine and run \`roost fs archive\` there`,
+  )
 }

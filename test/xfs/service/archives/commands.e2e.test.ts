@@ -98,6 +98,11 @@ test('moves a freed file to another archive that has its bundle', async () => {
   expect(await nas.run('fs', 'cat', 'lab:/b')).toMatchObject(failure('is archived in tape'))
 })
 
+test("removing an archive's machine warns of the files that only the archive has", async () => {
+  const { stdout } = await nas.run('node', 'rm', 'nas', '--dry-run')
+  expect(stdout).toMatch(/archive tape is reached through this machine, and has the only copy of \d+ file/)
+})
+
 test('a job waits for the recall of its input without being placed', async () => {
   using hold = tape.inject('hold-get')
   const description = { run: 'cat b', stage: { from: { b: 'lab:/b' } } }
