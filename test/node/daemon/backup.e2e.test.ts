@@ -197,7 +197,8 @@ describe('a node that was started with flags', () => {
     expect(status.stdout + doctor.stdout).not.toMatch(/cannot reach|switch on|roost recover/)
 
     await spare.json('down')
-    await spare.json('node', 'reset-identity', (await first.json('invite')).ticket, '--force')
+    await spare.json('node', 'reset-identity', '--force')
+    await spare.up('--join', (await first.json('invite')).ticket, ...flags)
     await spare.untilAlive(2)
   })
 })
