@@ -14,7 +14,17 @@ const reportSchema = z.object({
   sinceMs: count.optional().openapi({ description: 'When this node went offline, if it still is.' }),
   unmergedCount: count.openapi({ description: 'The number of changes that only this node has.' }),
   problem: z.object({ message: text, hint: text }).optional().openapi({ description: 'Why the last merge failed.' }),
-  conflicts: z.array(z.object({ path: text, savedAs: text, atMs: count })),
+  conflicts: z.array(
+    z.object({
+      path: text,
+      savedAs: text.optional().openapi({ description: "The copy with this machine's version, if any." }),
+      removed: z
+        .enum(['here', 'elsewhere'])
+        .optional()
+        .openapi({ description: 'Where the file was removed, if it stays because the other side has changed it.' }),
+      atMs: count,
+    }),
+  ),
   damaged: z.array(z.object({ path: text, reason: text })),
 })
 
@@ -60,11 +70,13 @@ function checksOf({ volume, sinceMs, unmergedCount, problem, conflicts, damaged 
       `is offline${unmergedCount > 0 ? `; ${changes}` : ''}`,
       'start the machines that are down (see `roost nodes`); the changes then merge by themselves',
     )
-  for (const { path, savedAs } of conflicts.slice(-CONFLICTS_SHOWN_MAX))
+  for (const conflict of conflicts.slice(-CONFLICTS_SHOWN_MAX))
     add(
       'warning',
-      `has a conflict: this machine's version of ${path} is ${savedAs}`,
-      `compare the two, and then remove or rename ${volume}:${savedAs}`,
+      `has a conflict: ${conflictText(conflict)}`,
+      conflict.savedAs === undefined
+        ? `remove ${volume}:${conflict.path} if it is not needed; this warning ends a week after the merge`
+        : `compare the two, and then remove or rename ${volume}:${conflict.savedAs}`,
     )
   if (conflicts.length > CONFLICTS_SHOWN_MAX)
     add('warning', `has ${conflicts.length} conflicts in all`, '`roost status --json` lists them')
@@ -75,4 +87,11 @@ function checksOf({ volume, sinceMs, unmergedCount, problem, conflicts, damaged 
       'upgrade roost if a newer one wrote the file; otherwise write the missing files again, and delete it',
     )
   return checks
+}
+
+function conflictText({ path, savedAs, removed }: OfflineReport['conflicts'][number]): string {
+  if (!removed) return `this machine's version of ${path} is ${savedAs}`
+  if (removed === 'elsewhere') return `another machine removed ${path}, but it is back because this machine changed it`
+  const copy = savedAs === undefined ? '' : `; this machine's last version is ${savedAs}`
+  return `this machine removed ${path}, but it stays because another machine changed it${copy}`
 }

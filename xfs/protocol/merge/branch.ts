@@ -9,10 +9,28 @@ export interface Branch {
    * file with an earlier version and the same inode number as the branch's counts as unchanged.
    */
   readonly liveVersionMin?: number | undefined
+  readonly history?: History
   /** Lists the paths that differ from the base, each directory before its contents. */
   changedPaths(): Iterable<string>
   /** Describes any path, changed or not. */
   at(path: string): Change
+}
+
+/** What a branch knows about the states between its base and its present. */
+export interface History {
+  /** Returns the earlier states of a path that a live entry may be a copy of. Their contents still have to be compared. */
+  statesLike(path: string, live: Entry): readonly BranchEntry[]
+  /** Reports whether a live entry is older than the base, which then includes a command that was never committed. */
+  precedesBase(path: string, live: Entry): boolean
+  /** Returns the last file or link that the branch has put at a path, even if it has removed it since. */
+  lastAt(path: string): BranchEntry | undefined
+  wasRemoved(path: string): boolean
+}
+
+/** A file that one side has removed, and that stays because the other has changed it. */
+export interface UndoneRemoval {
+  readonly path: string
+  readonly removedBy: 'branch' | 'live'
 }
 
 export interface Change {
@@ -35,6 +53,7 @@ export interface Contents {
 export interface Tally {
   merged(count?: number): void
   conflict(path: string, savedAs: string): void
+  undone(removal: UndoneRemoval): void
 }
 
 /** Reports whether an entry is still what it was at the base, apart from its metadata. */

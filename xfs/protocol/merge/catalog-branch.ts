@@ -1,5 +1,13 @@
 import type { PeerId } from '../../../overlay/index.ts'
-import { below, BLOCK_EXTENTS_COUNT, ROOT, type Catalog, type Extent, type Inode } from '../catalog/index.ts'
+import {
+  below,
+  BLOCK_EXTENTS_COUNT,
+  ROOT,
+  type Catalog,
+  type Entry,
+  type Extent,
+  type Inode,
+} from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { isUnchanged, type Branch, type BranchEntry, type Contents } from './branch.ts'
 import { hasSameMetadata } from './metadata.ts'
@@ -16,6 +24,12 @@ export interface CatalogBranch extends Pick<Branch, 'machine' | 'liveVersionMin'
   }): Promise<Uint8Array>
 }
 
+/** An inode of a catalog at some time. */
+export interface FileState {
+  readonly entry: Entry
+  readonly row: Inode
+}
+
 /** Derives a branch from two states of a catalog, which must not change while it is in use. */
 export function branchOf(states: CatalogBranch): Branch {
   const { base, branch, machine, liveVersionMin } = states
@@ -27,7 +41,10 @@ export function branchOf(states: CatalogBranch): Branch {
       const [before, now] = [base && find(base, path), find(branch, path)]
       return {
         base: before === undefined ? undefined : base?.describe(before),
-        now: now === undefined ? undefined : branchEntry(states, now, path),
+        now:
+          now === undefined
+            ? undefined
+            : branchEntry(states, { entry: branch.describe(now), row: branch.tree.inode(now) }, path),
       }
     },
   }
@@ -73,18 +90,19 @@ function find({ volume, tree }: Catalog, path: string): number | undefined {
   return number
 }
 
-function branchEntry(states: CatalogBranch, number: number, path: string): BranchEntry {
-  const inode = states.branch.tree.inode(number)
-  const { unix, note, sizeBytes } = inode
+type Source = Pick<CatalogBranch, 'branch' | 'read'>
+
+export function branchEntry(source: Source, { entry, row }: FileState, path: string): BranchEntry {
+  const { unix, note, sizeBytes } = row
   return {
-    ...states.branch.describe(number),
+    ...entry,
     ...(unix && { unix }),
     ...(note && { note }),
-    ...(sizeBytes > 0 && { contents: contentsOf(states, inode, path) }),
+    ...(sizeBytes > 0 && { contents: contentsOf(source, row, path) }),
   }
 }
 
-function contentsOf({ branch, read }: CatalogBranch, { map, sizeBytes }: Inode, path: string): Contents {
+function contentsOf({ branch, read }: Source, { map, sizeBytes }: Inode, path: string): Contents {
   const extentAt = (number: number): Extent | undefined =>
     map === undefined
       ? undefined

@@ -32,12 +32,12 @@ export class Files {
 
   async merge(set: FileSet): Promise<void> {
     const [path, name] = splitPath(set.path)
-    const isChanged = set.members.some(({ base, now }) => !isUnchanged(base, now))
     const hasEdits = set.members.some(({ base, now }) => now && !isUnchanged(base, now))
     const directory = await (hasEdits ? this.#directories.make(path) : this.#directories.find(path))
     if (!directory) return
     await withRetries(async (isLast) => {
       const members = await this.#look(set, below(directory.path, name))
+      const isChanged = members.some(({ base, now }) => !isUnchanged(base, now))
       if (!isChanged) return this.#commit(directory, members, async (member) => updateOf(member))
       const differing = await this.#differing(members)
       // An edit beats a deletion.
@@ -45,24 +45,59 @@ export class Files {
       const mayApply = isDeleted || differing.every((member) => this.#isReplaceable(member))
       if (mayApply && (differing.length === 0 || !isLast))
         try {
-          return await this.#commit(directory, members, async (member) =>
+          await this.#commit(directory, members, async (member) =>
             differing.includes(member) ? this.#replacement(member) : updateOf(member),
           )
+          if (isDeleted) this.#noteRestored(set)
+          return
         } catch (thrown) {
           if (!hasEdits || isDeleted || differing.length === 0 || !IRREPLACEABLE.has(asRoostError(thrown).code))
             throw thrown
         }
       if (hasEdits) await this.#saveBeside(directory, set, members[0]?.live)
+      else await this.#noteKept(directory, set, differing)
     })
   }
 
-  #look({ members }: FileSet, mainPath: string): Promise<Compared[]> {
+  /** Reports an edit that has brought back a file, unless the live removal may be the branch's own. */
+  #noteRestored({ path, members: [{ base, now }] }: FileSet): void {
+    if (base && now && !this.#branch.history?.wasRemoved(path)) this.#tally.undone({ path, removedBy: 'live' })
+  }
+
+  /**
+   * Reports the removals that have lost to live edits. If the branch wrote the file before it removed it, that version
+   * is saved too, because the removal may have relied on it: `git gc` removes a ref that it has copied elsewhere.
+   */
+  async #noteKept(directory: LiveDirectory, set: FileSet, differing: readonly Compared[]): Promise<void> {
+    const [{ base }] = set.members
+    const last = this.#branch.history?.lastAt(set.path)
+    for (const { path, suffix, base: removed, now, live } of differing) {
+      if (!removed || now || !live) continue
+      const isWritten = !suffix && last && !isUnchanged(base, last) && !(await this.#live.hasContents(path, live, last))
+      if (isWritten) await this.#saveBeside(directory, { path: set.path, members: [{ base, now: last, suffix }] }, live)
+      this.#tally.undone({ path, removedBy: 'branch' })
+    }
+  }
+
+  #look(set: FileSet, mainPath: string): Promise<Compared[]> {
     return Promise.all(
-      members.map(async (member) => {
+      set.members.map(async (member) => {
         const path = mainPath + member.suffix
-        return { ...member, path, live: await this.#live.look(path) }
+        const compared = { ...member, path, live: await this.#live.look(path) }
+        return { ...compared, base: await this.#commonBase(set.path + member.suffix, compared) }
       }),
     )
+  }
+
+  /** Returns the state from which the two sides have diverged. That is the live one, if the branch has had it too. */
+  async #commonBase(branchPath: string, { path, base, now, live }: Compared): Promise<Entry | undefined> {
+    const { history } = this.#branch
+    if (!history || !live || live.type === 'directory' || isUnchanged(base, live)) return base
+    const identity = { inode: live.inode, version: live.version }
+    if (history.precedesBase(branchPath, live)) return { ...(base ?? now ?? live), type: live.type, ...identity }
+    for (const state of history.statesLike(branchPath, live))
+      if (await this.#live.hasContents(path, live, state)) return { ...state, ...identity }
+    return base
   }
 
   async #differing(members: readonly Compared[]): Promise<Compared[]> {

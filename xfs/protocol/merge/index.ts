@@ -1,5 +1,5 @@
-export type { Branch, BranchEntry, Change, Contents } from './branch.ts'
-export { branchOf, type CatalogBranch } from './catalog-branch.ts'
+export type { Branch, BranchEntry, Change, Contents, History, UndoneRemoval } from './branch.ts'
+export { branchEntry, branchOf, type CatalogBranch, type FileState } from './catalog-branch.ts'
 export { conflictName } from './conflict-names.ts'
 export { mergeBranch, type MergeReport } from './merge.ts'
 export type { MergeTarget } from './live-volume.ts'

@@ -7,7 +7,7 @@
  */
 
 import { asRoostError, type RoostError } from '../../../overlay/index.ts'
-import type { Branch, Tally } from './branch.ts'
+import type { Branch, Tally, UndoneRemoval } from './branch.ts'
 import { Directories } from './directories.ts'
 import { fileSetOf, isSharedMemory, type FileSet } from './file-sets.ts'
 import { Files } from './files.ts'
@@ -20,6 +20,7 @@ export interface MergeReport {
   /** The number of entries that this run has created, changed or removed, without copies of conflicting files. */
   readonly mergedCount: number
   readonly conflicts: readonly { readonly path: string; readonly savedAs: string }[]
+  readonly undoneRemovals: readonly UndoneRemoval[]
   /** The branch's paths that are not merged. The branch must be kept unless there are none. */
   readonly refused: readonly { readonly path: string; readonly code: RoostError['code']; readonly reason: string }[]
 }
@@ -35,6 +36,7 @@ class Merge implements Tally {
   readonly #directories: Directories
   readonly #files: Files
   readonly #conflicts = new Map<string, string>()
+  readonly #undoneRemovals: UndoneRemoval[] = []
   readonly #refused: MergeReport['refused'][number][] = []
   /** The first refusal of each inode of the branch. */
   readonly #refusedInodes = new Map<number, RoostError>()
@@ -57,6 +59,10 @@ class Merge implements Tally {
     this.#conflicts.set(savedAs, path)
   }
 
+  undone(removal: UndoneRemoval): void {
+    this.#undoneRemovals.push(removal)
+  }
+
   async run(): Promise<MergeReport> {
     // Removals come last, so that a renamed file has its new name before it loses the old one.
     const [removed, emptied]: [string[], string[]] = [[], []]
@@ -72,7 +78,7 @@ class Merge implements Tally {
       if (this.#branch.at(path).now) await this.#mergeFile(path)
       else await this.#try(path, () => this.#directories.remove(path))
     const conflicts = Array.from(this.#conflicts, ([savedAs, path]) => ({ path, savedAs }))
-    return { mergedCount: this.#mergedCount, conflicts, refused: this.#refused }
+    return { mergedCount: this.#mergedCount, conflicts, undoneRemovals: this.#undoneRemovals, refused: this.#refused }
   }
 
   async #mergeFile(path: string): Promise<void> {

@@ -219,6 +219,11 @@ export class SetAsideMerges {
     // Other machines with the same changes would repeat them, and undo what people have done since.
     if (report.refused.length === 0 && ((await volume.info()).format ?? 0) >= MERGE_FORMAT)
       await volume.execute('done', { type: 'end-merge', source: id, lastIndex, lastTerm })
+    const undone = report.undoneRemovals.map(({ path, removedBy }) =>
+      removedBy === 'branch'
+        ? `the removal of ${path}, which the grid has changed`
+        : `the grid's removal of ${path}, which this machine has changed`,
+    )
     const conflicts = new Map([...(before?.conflicts ?? []), ...report.conflicts].map((one) => [one.savedAs, one]))
     return {
       id,
@@ -227,7 +232,7 @@ export class SetAsideMerges {
       mergedCount: (before?.mergedCount ?? 0) + report.mergedCount,
       conflicts: [...conflicts.values()],
       refused: report.refused.map(({ path, reason }) => ({ path, reason })),
-      omitted,
+      omitted: [...omitted, ...undone],
       snapshots: await missingSnapshots(states, volume),
       hasEarlierVersions: !earlierVersions(branch, afterIndex).next().done,
     }

@@ -20,6 +20,8 @@ export const branchHeader = shape.record({
   /** Where the branch's own numbers start. */
   firstInode: number,
   firstSerial: number,
+  /** The last version that is known to be committed. The base may have later ones that never will be. */
+  committedSerial: shape.optional(number),
 })
 export type BranchHeader = ShapeOf<typeof branchHeader>
 
@@ -32,7 +34,14 @@ export type Identity = ShapeOf<typeof identity>
 const alias = shape.record({ shown: identity, actual: identity })
 export type Alias = ShapeOf<typeof alias>
 
-const conflict = shape.record({ path, savedAs: path, atMs: number })
+const conflict = shape.record({
+  path,
+  /** The copy with this machine's version. A conflict with a removal may have none. */
+  savedAs: shape.optional(path),
+  /** Where the file was removed, if it stays because the other side has changed it. */
+  removed: shape.optional(shape.oneOf('here', 'elsewhere')),
+  atMs: number,
+})
 export type Conflict = ShapeOf<typeof conflict>
 
 /** What remains of a volume's merged branches. */

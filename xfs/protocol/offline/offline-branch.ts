@@ -16,6 +16,7 @@ import {
   receiptsIn,
   requireSigned,
   ROOT,
+  type Entry,
   type MountChange,
   type CatalogCommand,
   type CatalogQuery,
@@ -25,6 +26,7 @@ import {
 import type { DataHost, ReplyOf } from '../data/index.ts'
 import { volumeNameOf } from '../objects.ts'
 import type { BranchHeader, BranchRecord, BranchStorage, StoredBranch } from './branch-storage.ts'
+import { FileHistory } from './file-history.ts'
 
 /**
  * A branch is one node's own continuation of a catalog, as in Coda's disconnected operation (Kistler and
@@ -49,6 +51,7 @@ export function isBranchSerial(serial: number): boolean {
 export class OfflineBranch {
   readonly header: BranchHeader
   readonly tip: Catalog
+  readonly history: FileHistory
   /** The member whose changes the branch holds. A merge acts for one member, so others can only read. */
   writer: PeerId | undefined
   /** The writer's latest authorisation of this node. */
@@ -70,6 +73,7 @@ export class OfflineBranch {
   readonly #mounts = new Set<string>()
   /** The inodes of changes that were acknowledged because the base has them, although they may never be committed. */
   readonly #unconfirmed = new Set<number>()
+  readonly #unconfirmedPaths = new Set<string>()
   readonly #capabilities = new BoundedMap<string, Capability>(CAPABILITIES_COUNT_MAX)
   readonly #isQuorumAuto: boolean
   #unsaved: BranchRecord[] = []
@@ -82,6 +86,7 @@ export class OfflineBranch {
     this.header = header
     this.#base = base
     this.tip = restore(host, base)
+    this.history = new FileHistory(this.tip)
     const { volume, rows } = this.tip
     if (!volume) throw new RoostError('VOLUME_NOT_FOUND', `the branch of ${header.volume} has no volume`)
     const { fencedAtMs: _fencedAtMs, ...row } = volume
@@ -95,10 +100,16 @@ export class OfflineBranch {
   }
 
   /** Branches from a replica's state. Nothing is stored until the first change. */
-  static fork(host: BranchHost, storage: BranchStorage, source: Catalog, volume: string): OfflineBranch {
+  static fork(
+    host: BranchHost,
+    storage: BranchStorage,
+    source: Catalog,
+    { volume, committedSerial }: Pick<BranchHeader, 'volume' | 'committedSerial'>,
+  ): OfflineBranch {
     const { rng, wallMs } = host.runtime
     const header: BranchHeader = {
       volume,
+      committedSerial,
       sinceMs: Math.floor(wallMs),
       groupMs: Math.floor(source.atMs),
       firstInode: INODES.first + INODES.step * rng.below(INODES.stepsCount),
@@ -128,6 +139,12 @@ export class OfflineBranch {
     const names = [...this.#unconfirmed].flatMap((inode) => base.tree.namesOf(inode))
     for (const { directory, name } of names) base.tree.detach(directory, name, 0)
     return base
+  }
+
+  /** Reports whether a live file is what a path had before a command that the base includes, but the grid does not. */
+  precedesBase(path: string, base: Entry | undefined, live: Entry): boolean {
+    if (live.version > (this.header.committedSerial ?? -1)) return false
+    return live.inode === base?.inode || (this.#unconfirmedPaths.has(path) && this.#unconfirmed.has(live.inode))
   }
 
   copyTip(): Catalog {
@@ -191,7 +208,7 @@ export class OfflineBranch {
   #apply({ command, word }: BranchRecord): CatalogReply | RoostError {
     const { self, nowMs } = this.#host.runtime
     this.#authorize(command.by)
-    if (command.type === 'mount-batch') this.#noteRepeat(command)
+    const isLogged = command.type === 'mount-batch' && this.#noteRepeat(command)
     let reply: CatalogReply | RoostError
     try {
       reply = this.tip.apply(command, { index: 0, atMs: this.header.groupMs, peer: self })
@@ -206,16 +223,19 @@ export class OfflineBranch {
     this.word = word ?? this.word
     this.changesCount += 'changes' in command ? command.changes.length : 1
     this.isMounted ||= command.type === 'mount-batch'
+    const paths = this.history.record(command, this.changesCount)
+    if (isLogged) for (const path of paths) this.#unconfirmedPaths.add(path)
     return reply
   }
 
-  /** A mount repeats the batch that was under way when the quorum was lost. The local replica may have logged it. */
-  #noteRepeat({ by, mount, sequence, changes }: CatalogCommand & { readonly type: 'mount-batch' }): void {
+  /** A mount repeats the batch that was under way when the quorum was lost. Returns whether the base has it. */
+  #noteRepeat({ by, mount, sequence, changes }: CatalogCommand & { readonly type: 'mount-batch' }): boolean {
     const key = mountKeyOf({ by, mount }, this.#host.runtime.self)
     const session = this.tip.rows.mounts.sessions.get(key)
-    if (!this.#mounts.has(key) && session?.sequence === sequence)
-      for (const inode of inodesOf(this.tip, changes, session.outcomes)) this.#unconfirmed.add(inode)
+    const isLogged = !this.#mounts.has(key) && session?.sequence === sequence
+    if (isLogged) for (const inode of inodesOf(this.tip, changes, session.outcomes)) this.#unconfirmed.add(inode)
     this.#mounts.add(key)
+    return isLogged
   }
 
   #authorize(member: PeerId): void {
@@ -247,7 +267,7 @@ function restore({ runtime, trust, policy }: BranchHost, chunks: Iterable<Define
   return catalog
 }
 
-/** Returns the inodes that a mount's batch has written, created or moved. */
+/** Returns the inodes that a mount's batch has written, created, moved or removed. */
 function inodesOf(
   { tree }: Catalog,
   changes: readonly MountChange[],
@@ -257,7 +277,7 @@ function inodesOf(
     const outcome = outcomes[at]
     if (typeof outcome !== 'number') return []
     if (change.type === 'amend') return change.place.at ?? []
-    if (change.type === 'rename') return tree.entry(change.to.at ?? ROOT, change.to.path) ?? []
-    return change.type === 'create' ? outcome : []
+    if (change.type === 'rename') return [outcome, tree.entry(change.to.at ?? ROOT, change.to.path) ?? 0]
+    return change.type === 'create' || change.type === 'remove' ? outcome : []
   })
 }

@@ -74,7 +74,7 @@ export function quorumNeededFor(request: CatalogCommand | CatalogQuery): string 
 
 /**
  * Reports whether a branch may take a command that the grid may also have applied. A second `write` stores the same
- * contents. A mount cannot report an unknown outcome; at worst, its file is kept twice.
+ * contents. A mount cannot report an unknown outcome. The merge recognises the first result (file-history.ts).
  */
 export function isRepeatable({ type }: CatalogCommand): boolean {
   return type === 'write' || type === 'mount-batch' || type === 'vouch' || type === 'stage' || type === 'draft'

@@ -238,7 +238,8 @@ export class OfflineVolume {
       // The service is a replay of the replica's log, or else the replica itself.
       const catalog = source instanceof Catalog ? source : source && volumes.replicaOf(this.name)
       if (!catalog?.volume?.allowsOffline) return undefined
-      this.branch = OfflineBranch.fork(host, storage, catalog, catalog.volume.id)
+      const committedSerial = volumes.replicaOf(this.name)?.volume?.serial ?? 0
+      this.branch = OfflineBranch.fork(host, storage, catalog, { volume: catalog.volume.id, committedSerial })
       host.log.info({ volume: this.name }, 'this volume has no quorum; working offline')
       this.#onBranched()
       return this.branch
@@ -299,10 +300,11 @@ export class OfflineVolume {
     const atMs = Math.floor(this.#dependencies.host.runtime.wallMs)
     const isSame = id === this.mergedId
     const aliases = isSame ? this.#aliases : new InodeAliases()
-    const earlier = isSame ? this.conflicts.filter((old) => !conflicts.some((one) => one.savedAs === old.savedAs)) : []
+    const all = [...(isSame ? this.conflicts : []), ...conflicts.map((one) => ({ ...one, atMs }))]
+    const latest = new Map(all.map((one) => [one.savedAs ?? one.path, one]))
     return {
       aliases: aliases.after(isMounted ? moves : []).all,
-      conflicts: [...earlier, ...conflicts.map((one) => ({ ...one, atMs }))].slice(-CONFLICTS_COUNT_MAX),
+      conflicts: [...latest.values()].slice(-CONFLICTS_COUNT_MAX),
     }
   }
 

@@ -14,7 +14,7 @@ import { OfflineVolume, type OfflineDependencies } from './offline-volume.ts'
 
 /** How often a node with a branch looks for the quorum. */
 const MERGE_MS = 2_000
-/** How long a conflict is reported by a node that cannot see whether its copy still exists. */
+/** How long a conflict is reported if it has no copy, or if this node cannot see whether its copy still exists. */
 const UNCHECKED_CONFLICT_MS = 7 * 24 * 3_600_000
 const NAMED_COUNT_MAX = 8
 
@@ -103,7 +103,7 @@ export class OfflineWork implements OfflineRouter {
     const { volumes, host } = this.#dependencies
     const catalog = branch?.tip ?? (volumes.of(name).group && volumes.replicaOf(name))
     const remains = ({ savedAs, atMs }: Conflict): boolean =>
-      catalog
+      catalog && savedAs !== undefined
         ? catalog.volume?.id === mergedId && exists(catalog, savedAs)
         : host.runtime.wallMs - atMs < UNCHECKED_CONFLICT_MS
     return {

@@ -11,9 +11,17 @@ import {
   type ObjectStore,
   type Volume,
 } from '../data/index.ts'
-import { branchOf, mergeBranch, type Branch, type BranchEntry, type MergeReport } from '../merge/index.ts'
+import {
+  branchEntry,
+  branchOf,
+  mergeBranch,
+  type Branch,
+  type BranchEntry,
+  type CatalogBranch,
+  type MergeReport,
+} from '../merge/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
-import type { Alias, BranchStorage, Identity, RefusedPart } from './branch-storage.ts'
+import type { Alias, BranchStorage, Conflict, Identity, RefusedPart } from './branch-storage.ts'
 import type { OfflineBranch } from './offline-branch.ts'
 
 /** A path that is refused for one of these reasons is tried again later, and the branch stays. */
@@ -44,7 +52,7 @@ interface Pass {
  * pass starts from that copy, and needs to know which live files it has become.
  */
 export class Reintegration {
-  readonly conflicts: MergeReport['conflicts'][number][] = []
+  readonly conflicts: Omit<Conflict, 'atMs'>[] = []
   readonly #dependencies: ReintegrationDependencies
   readonly #source: OfflineBranch
   readonly #volume: () => Volume
@@ -75,27 +83,31 @@ export class Reintegration {
     const isRemoved = await this.#isRemoved()
     if (!isRemoved) await this.#trace(volume)
     if (isMerged) return
+    const read: CatalogBranch['read'] = (object) => this.#read(volume, object)
     const branch = this.#inLiveNumbers(
       branchOf({
         // If the volume is gone, so is all that earlier passes have merged.
         base: (!isRemoved && this.#last?.tip) || this.#source.copyBase(),
         branch: tip,
         machine: nodeName(host, host.self),
-        read: (object) => this.#read(volume, object),
+        read,
       }),
     )
     const report = isRemoved
       ? refuseAll(branch, new RoostError('VOLUME_NOT_FOUND', `volume ${name} was removed`))
-      : await mergeBranch(branch, { volume, reader, writer: fileWriter, signal: new Abort() }).catch(
-          (thrown: unknown) => {
-            if (!SHUT_OUT.has(asRoostError(thrown).code)) throw thrown
-            return refuseAll(branch, asRoostError(thrown))
-          },
-        )
+      : await mergeBranch(this.#withHistory(branch, read), {
+          volume,
+          reader,
+          writer: fileWriter,
+          signal: new Abort(),
+        }).catch((thrown: unknown) => {
+          if (!SHUT_OUT.has(asRoostError(thrown).code)) throw thrown
+          return refuseAll(branch, asRoostError(thrown))
+        })
     const passing = report.refused.find(({ code }) => PASSING.has(code))
     if (passing) throw new RoostError(passing.code, passing.reason)
     await this.#recover(branch, report.refused)
-    this.conflicts.push(...report.conflicts)
+    this.conflicts.push(...conflictsIn(report))
     this.#last = { tip, changesCount, branch, report, isTraced: isRemoved }
     if (this.#source.isMounted) await this.#trace(volume)
   }
@@ -116,6 +128,27 @@ export class Reintegration {
     const name = { volume: this.#source.header.volume, hash: object.hash }
     const cipher = this.#volume().keys.cipherFor(volume.memberId, this.#source.tip.volume ?? {})
     return (await store.has(name)) ? cipher.decrypt(await store.get(name)) : reader.get(volume, object, new Abort())
+  }
+
+  /** Adds the branch's history, and the paths that it has filled and emptied again, which the grid may still have. */
+  #withHistory(branch: Branch, read: CatalogBranch['read']): Branch {
+    const { history, tip } = this.#source
+    const source = { branch: tip, read }
+    const isEmpty = (path: string): boolean => Object.values(branch.at(path)).every((entry) => !entry)
+    const emptied = history.pathsChangedAfter(this.#last?.changesCount ?? 0).filter(isEmpty)
+    return {
+      ...branch,
+      changedPaths: () => [...branch.changedPaths(), ...emptied],
+      history: {
+        statesLike: (path, live) => history.statesLike(path, live).map((state) => branchEntry(source, state, path)),
+        precedesBase: (path, live) => !this.#last && this.#source.precedesBase(path, branch.at(path).base, live),
+        lastAt(path) {
+          const state = history.lastAt(path)
+          return state && branchEntry(source, state, path)
+        },
+        wasRemoved: (path) => history.wasRemoved(path),
+      },
+    }
   }
 
   #inLiveNumbers(branch: Branch): Branch {
@@ -174,7 +207,8 @@ export class Reintegration {
     const idOf = (text: string): string => host.hash(fromString(`${header.firstSerial} ${text}`)).slice(0, 8)
     const others: string[] = []
     for (const { path, reason } of refused) {
-      const { now } = branch.at(path)
+      const { base, now } = branch.at(path)
+      if (!base && !now) continue
       if (now?.type === 'file')
         await storage.recover({ volume, path, reason, id: idOf(`${now.version} ${path}`), parts: partsOf(now) })
       else others.push(`${now ? now.type : 'removal of'} ${path}${now?.target ? ` -> ${now.target}` : ''}: ${reason}\n`)
@@ -186,10 +220,19 @@ export class Reintegration {
   }
 }
 
+/** Lists the conflict copies and the undone removals. A path that has both is listed once. */
+function conflictsIn({ conflicts, undoneRemovals }: MergeReport): Omit<Conflict, 'atMs'>[] {
+  const byPath = new Map<string, Omit<Conflict, 'atMs'>>(conflicts.map((one) => [one.path, one]))
+  for (const { path, removedBy } of undoneRemovals)
+    byPath.set(path, { ...byPath.get(path), path, removed: removedBy === 'branch' ? 'here' : 'elsewhere' })
+  return [...byPath.values()]
+}
+
 function refuseAll(branch: Branch, { code, message: reason }: RoostError): MergeReport {
   return {
     mergedCount: 0,
     conflicts: [],
+    undoneRemovals: [],
     refused: Array.from(branch.changedPaths(), (path) => ({ path, code, reason })),
   }
 }

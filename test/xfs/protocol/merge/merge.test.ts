@@ -57,10 +57,12 @@ const MERGED = {
 
 test('applies what only the branch has changed, and keeps both sides of a conflict', async () => {
   const volume = await DivergedVolume.begin(MIXED)
-  const { conflicts, refused } = await volume.merge()
+  const { conflicts, undoneRemovals, refused } = await volume.merge()
   expect(await volume.tree()).toEqual(MERGED)
   expect([conflicts.map(({ path }) => path), refused]).toEqual([['/both.txt', '/x', '/y'], []])
-  expect(await volume.merge()).toEqual({ mergedCount: 0, conflicts, refused })
+  const kept = { path: '/kept', removedBy: 'branch' }
+  expect(undoneRemovals).toEqual([{ path: '/back', removedBy: 'live' }, { path: '/c/f', removedBy: 'live' }, kept])
+  expect(await volume.merge()).toEqual({ mergedCount: 0, conflicts, undoneRemovals: [kept], refused })
 })
 
 test('ends in the same state if it is interrupted after every commit', async () => {

@@ -46,6 +46,36 @@ test('a machine that is cut off reads and writes within seconds, across a restar
   expect(offline.at(1).offline.report()).toEqual([])
 })
 
+test('a removal that loses to an edit is reported, and the version written before it is kept', async () => {
+  const offline = await OfflineGrid.start(1)
+  const remove = (number: number, path: string) =>
+    offline.at(number).volume.execute('done', { type: 'remove', place: { path }, isDirectory: false })
+  await offline.run(async () => {
+    for (const name of ['back', 'kept', 'ref']) await write(offline.at(1), `/d/${name}`, 'old')
+  })
+  await offline.isolate(1)
+  await offline.run(async () => {
+    for (const name of ['back', 'ref', 'new']) await write(offline.at(1), `/d/${name}`, 'offline')
+    for (const name of ['kept', 'ref', 'new']) await remove(1, `/d/${name}`)
+  })
+  await offline.simulation.run(15_000)
+  await offline.run(async () => {
+    for (const name of ['kept', 'ref', 'new']) await write(offline.at(0), `/d/${name}`, 'online!')
+    await remove(0, '/d/back')
+  })
+  await offline.heal()
+  const copy = `ref.conflict-${offline.idOf(1)}`
+  const files = { back: 'offline', kept: 'online!', new: 'online!', ref: 'online!', [copy]: 'offline' }
+  expect(await offline.run(() => readAll(offline.at(0)))).toEqual(files)
+  await offline.reboot(1)
+  await offline.simulation.run(15_000)
+  expect(offline.at(1).offline.report()[0]?.conflicts).toMatchObject([
+    { path: '/d/ref', removed: 'here', savedAs: `/d/${copy}` },
+    { path: '/d/back', removed: 'elsewhere' },
+    { path: '/d/kept', removed: 'here' },
+  ])
+})
+
 test('a volume that has not opted in needs its quorum', async () => {
   const offline = await OfflineGrid.start(1, { allowsOffline: false })
   await offline.isolate(1)
