@@ -80,7 +80,9 @@ export function startOverWarning(view: JobView): string | undefined {
   const keepsFiles = resumeOf(description) || isInPlace(description.stage) || checkpoints?.kept.length
   if (!units.some(hasRun) || keepsFiles || retrying?.cause === 'exit') return undefined
   const flag = canResume(description) ? '--resume' : '--checkpoint-every'
-  const loss = `the job starts over after attempt ${attempt}, losing ${spanText(unsavedWorkMs(view))} of work`
+  // A lost unit ends when that is noticed, which can be long after its machine has stopped.
+  const limit = units.some(({ state }) => state === 'lost') ? 'up to ' : ''
+  const loss = `the job starts over after attempt ${attempt}, losing ${limit}${spanText(unsavedWorkMs(view))} of work`
   const fetch = `\`roost get ${view.id} --attempt ${attempt}\` fetches those of this attempt from its machine`
   return `${loss}; submit it with ${flag} to keep the files that it writes; ${fetch}`
 }

@@ -125,7 +125,7 @@ test('a setting makes jobs resume unless they opt out, and a job that starts ove
     first.run('--config=resume.yaml', 'run', '--tasks=1', ...options, script)
   expect((await runWith()).stdout).toBe('1\n2\n')
   const { stdout, stderr } = await runWith('--no-resume')
-  const warning = /starts over after attempt 1, losing \d+ s of work; submit it with --resume/
+  const warning = /starts over after attempt 1, losing (up to )?\d+ s of work; submit it with --resume/
   expect([stdout, stderr]).toEqual(['2\n', expect.stringMatching(warning)])
   for (const command of ['wait', 'logs', 'why']) expect((await first.run(command, '@last')).stderr).toMatch(warning)
   expect((await first.run('show', '@last')).stdout).toMatch(warning)
