@@ -136,6 +136,7 @@ export class MachineLending implements Lending {
     const isFull = this.limits.diskBytes !== undefined && (this.jobs?.diskBytes ?? 0) >= this.disk.jobsBytes
     const { pause } = this
     if (pause && !pause.exempts) return pause.reason
+    if (this.jobs?.isDiskFull?.()) return "the node's disk is full"
     return isFull ? 'the disk space that it lends is used up' : undefined
   }
 

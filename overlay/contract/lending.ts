@@ -58,6 +58,8 @@ export interface LendingJobs {
   readonly suspendedCount: number
   /** The size of sandboxes, caches, checkpoints and backups. It is measured only under a disk limit. */
   readonly diskBytes: number
+  /** Returns whether the disk is too full for another unit. */
+  isDiskFull?(): boolean
 }
 
 /** The plugin that stores volumes' data on the machine. */

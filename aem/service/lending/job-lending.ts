@@ -53,6 +53,7 @@ interface JobLendingDependencies extends DiskLimitDependencies {
   /** The capacity without an offer. */
   readonly capacity: Capacity
   readonly graceMsMax: number
+  readonly isDiskFull: () => boolean
   readonly agent: () => Pick<JobAgent, 'running' | 'reclaim'>
   /** Resolves once another node has all logs and results in a finished unit's directory. */
   handOver(unitId: UnitId): Promise<void>
@@ -169,6 +170,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
 
   get suspendedCount(): number {
     return this.#units().filter(({ order }) => this.marks.get(order.unitId)).length
+  }
+
+  isDiskFull(): boolean {
+    return this.#dependencies.isDiskFull()
   }
 
   jobIds(): JobId[] {

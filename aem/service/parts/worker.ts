@@ -3,6 +3,7 @@ import { JobTrials, ModuleCatalog, StepService, type GpuMonitor, type BackEnd } 
 import { FILE_URL, type Capacity } from '../../protocol/index.ts'
 import type { CreateBackEnd } from '../back-end.ts'
 import { monitorGpus } from '../gpus.ts'
+import { fullDiskCheck } from '../full-disk.ts'
 import { JobLending } from '../lending/index.ts'
 import { stepSender } from '../peers/index.ts'
 import { UnitReach } from '../reach/index.ts'
@@ -127,6 +128,7 @@ function createLending(
     processLimits,
     capacity: capacityOf(settings, launcher),
     graceMsMax: settings.graceMsMax,
+    isDiskFull: fullDiskCheck(dataDir, host.runtime),
     agent: () => agent,
     backUpAgain: (unitId) => data().results.backUpAgain(unitId),
     handOver: (unitId) => data().results.mover.handOver(unitId),

@@ -113,6 +113,10 @@ describe('a full disk', () => {
     writeFileSync(join(other.home, 'job.json'), JSON.stringify({ run: 'true', where: 'Name == "full"' }))
     const { id } = await other.json('submit', 'job.json')
     await expect.poll(async () => (await other.run('why', id)).stdout).toContain('disk is full')
+    expect((await full.run('status')).stdout).toMatch(/^work +the node's disk is full/m)
+    await until('the reason names the disk', async () =>
+      (await other.ask(`/aem/jobs/${id}`)).reason.includes('disk is full'),
+    )
     expect(await other.run('run', '--rank', 'Name == "full"', '--', 'echo', 'well')).toMatchObject({ stdout: 'well\n' })
     disk.free()
     await until('the job is done', async () => (await other.ask(`/aem/jobs/${id}`)).state === 'done')
