@@ -104,7 +104,7 @@ export class OfflineBranch {
     host: BranchHost,
     storage: BranchStorage,
     source: Catalog,
-    { volume, committedSerial }: Pick<BranchHeader, 'volume' | 'committedSerial'>,
+    { volume, committedSerial }: Required<Pick<BranchHeader, 'volume' | 'committedSerial'>>,
   ): OfflineBranch {
     const { rng, wallMs } = host.runtime
     const header: BranchHeader = {
