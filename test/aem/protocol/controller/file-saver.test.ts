@@ -101,7 +101,7 @@ test.each(['', '_1'])('a job or element%s that starts over tells its owner', asy
   await grid.sim.run(150_000)
   grid.sign('requeue', id, origin)
   expect((await started(2)).doneMs).toBe(0)
-  const warning = /starts over after attempt \d, losing up to 3 min of work; submit it with --resume/
+  const warning = /starts over after attempt \d, losing 3 min of work; submit it with --resume/
   expect(view().warning?.text).toMatch(warning)
   const notices = grid
     .logOf(view().id)!
