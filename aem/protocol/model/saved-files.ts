@@ -81,7 +81,7 @@ export function startOverWarning(view: JobView): string | undefined {
   if (!units.some(hasRun) || keepsFiles || retrying?.cause === 'exit') return undefined
   const flag = canResume(description) ? '--resume' : '--checkpoint-every'
   // A lost unit ends when that is noticed, which can be long after its machine has stopped.
-  const limit = units.some(({ state }) => state === 'lost') ? 'up to ' : ''
+  const limit = retrying?.cause === 'node-loss' ? 'up to ' : ''
   const loss = `the job starts over after attempt ${attempt}, losing ${limit}${spanText(unsavedWorkMs(view))} of work`
   const fetch = `\`roost get ${view.id} --attempt ${attempt}\` fetches those of this attempt from its machine`
   return `${loss}; submit it with ${flag} to keep the files that it writes; ${fetch}`
