@@ -32,13 +32,15 @@ const CONSTRUCTS: readonly (readonly [name: string, pattern: RegExp, instead?: s
 /** What the shell does not read as syntax: arithmetic, escapes, quotes and comments. */
 const LITERAL = /\$\(\((?:[^()]|\([^()]*\))*\)\)|\\.|'[^']*'|"(?:\\.|[^"\\])*"|(?<![^\s;&|])#[^\n]*/gs
 /** A here-document: its delimiter, the rest of that line, and its text. */
-const HERE_DOCUMENT = /(?<!<)<<-? ?['"\\]?([A-Za-z_]\w*)['"]?(.*)\n[^]*?^\t*\1$/gm
+const HERE_DOCUMENT = /(?<!<)<<-? ?['"\\]?([A-Za-z_]\w*)\b['"]?(.*)\n[^]*?^\t*\1$/gm
 /** Limits the time that a huge script takes. */
 const CODE_CHARS_MAX = 64 * 1024
+/** Each `<<` that is never closed costs a search of the whole script. */
+const HERE_DOCUMENTS_COUNT_MAX = 100
 
 /** Returns a warning if shell code has bash syntax outside quotes. */
 export function bashSyntaxNote(code: string): string | undefined {
-  if (code.length > CODE_CHARS_MAX) return undefined
+  if (code.length > CODE_CHARS_MAX || code.split('<<').length - 1 > HERE_DOCUMENTS_COUNT_MAX) return undefined
   const bare = code.replaceAll(HERE_DOCUMENT, '$2').replaceAll(LITERAL, syntaxIn)
   const found = CONSTRUCTS.filter(([, pattern]) => pattern.test(bare))
   if (found.length === 0) return undefined

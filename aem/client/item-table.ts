@@ -1,11 +1,13 @@
 import { csvRows, type CsvDialect, type CsvRow } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { COLUMN_CHARS_MAX, COLUMNS_COUNT_MAX } from '../protocol/index.ts'
+import { COLUMN_CHARS_MAX, COLUMNS_COUNT_MAX, ELEMENTS_COUNT_MAX } from '../protocol/index.ts'
 
 /** In order of preference: a table with semicolons often has commas in its cells, but rarely the reverse. */
 const SEPARATORS = ['\t', ';', ',', '|']
 /** How many rows are examined to find the separator and the header. */
 const SAMPLE_COUNT = 30
+/** The most rows that a job can use, with the header and the titles above it. */
+const ROWS_COUNT_MAX = ELEMENTS_COUNT_MAX + SAMPLE_COUNT
 const NUMBER = /^\s*[-+]?[.,]?\d[\d.,]*(e[-+]?\d+)?\s*$/i
 
 interface Table {
@@ -23,7 +25,15 @@ export function parseTable(source: string, label: string, notes: string[]): Tabl
   const [directive = '', declared] = /^"?sep=(.)"?[,;\t]*(?=\n)/i.exec(source) ?? []
   const text = source.slice(directive.length)
   const dialect = detectDialect(text, declared === undefined ? SEPARATORS : [declared], fault)
-  const all = [...csvRows(text, dialect)].filter((row) => filledCount(row) > 0)
+  const all = [
+    ...csvRows(text, dialect)
+      .filter((row) => filledCount(row) > 0)
+      .take(ROWS_COUNT_MAX + 1),
+  ]
+  if (all.length > ROWS_COUNT_MAX)
+    throw new RoostError('USAGE', `${label} has more than ${ELEMENTS_COUNT_MAX} rows`, {
+      hint: 'split it over several jobs',
+    })
   const headerAt = headerIndex(all)
   const [header, ...body] = all.slice(headerAt)
   if (!header) throw fault(1, 'the table is empty')

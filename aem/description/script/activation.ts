@@ -3,16 +3,24 @@ import { ACTIVE_ENVIRONMENT, isInstalledEnvironment } from '../../protocol/index
 import type { Draft, Origin } from '../draft.ts'
 import type { Invocation } from '../invocation.ts'
 
-/** A simple command, without its keywords, redirections and comment. Quoted text and substitutions stay whole. */
+/** How much of a command is examined. The rest is data, such as an embedded file. */
+const COMMAND_CHARS_MAX = 8_192
+/** How much text a script's variables may expand to in all. After that, their values count as unknown. */
+const EXPANDED_CHARS_MAX = 16 * 1024 ** 2
+
+/**
+ * A simple command, without its keywords, redirections and comment, or the start of a here-document. Quoted text and
+ * substitutions stay whole.
+ */
 const COMMAND =
-  /#.*|\b(?:if|then|elif|else|do)\s|(?![\s{!])(?:(?!\s+(?:#|\d?[<>]))(?:"(?:\\[^]|[^"\\])*"|'[^']*'|\$\([^)]*\)|\\[^]|[^\n;&|()<>"']))+|<<-? *['"]?(\w+)[^]*?\n\t*\1$/gm
+  /#.*|\b(?:if|then|elif|else|do)\s|(?![\s{!])(?:(?!\s(?:#|\d?[<>]))(?:"(?:\\[^]|[^"\\])*"|'[^']*'|\$\([^)]*\)?|\\[^]|[^\n;&|()<>"']))+|<<-? *['"]?(\w+)/gm
 /** A shell that runs quoted code on the same node, outside any container. */
 const NESTED_SHELL = /^((?:srun(?: -\S+| \d+)* )?[\w/]*\b(?:ba)?sh(?: -\w+)* -\w*c (["']))((?:(?!\2)[^])*)\2$/
 const SHELL = /^(?!#!)|^#!.*\b(ba|da|z|k|t?c)?sh\b/
 const CONDA = String.raw`(?:\S*/)?(?:conda|mamba|micromamba)`
-const CONDA_ACTIVATION = new RegExp(String.raw`^(?:${CONDA}|source|\.) activate(?: -\S+)*(?: (.+))?$`)
+const CONDA_ACTIVATION = new RegExp(String.raw`^(?:${CONDA}|source|\.) activate(?: -\S+)*(?: (?<name>.+))?$`)
 const CONDA_RUN = new RegExp(
-  String.raw`(?<=^(?:(?:srun|mpirun|time|exec|env) [^"']*?)?)(?<!\S)${CONDA} run(?: --[\w-]+)*? (?:-[np]|--name|--prefix)[ =](\S+)(?: --[\w-]*)*`,
+  String.raw`^((?:(?:srun|mpirun|time|exec|env) [^"']*?)?)(?<!\S)${CONDA} run(?: --[\w-]+)*? (?:-[np]|--name|--prefix)[ =](?<name>\S+)(?: --[\w-]*)*`,
 )
 const SOURCED_ACTIVATION = /^(?:source|\.) (?:(.+)\/)?bin\/activate(?:\.csh)?(?: (.+))?$/
 /** Commands that set conda up or leave an environment, and would fail on a node. */
@@ -20,7 +28,8 @@ const SETUP = new RegExp(
   String.raw`^((source|\.) .*/(conda|mamba|micromamba)\.c?sh|eval .*(conda|mamba) shell[. ].*|${CONDA} init\b.*|((${CONDA}|source|\.) )?deactivate)$`,
 )
 const MODULE_LOAD = /^(module (load|add)|ml( load)?)(?= |$)/
-const PYTHON_MODULE = /\s+([\w-]+\/)*((ana|mini)?conda|miniforge|(micro)?mamba(forge)?|python)\d*(\/\S*)?(?=\s|$)/gi
+const PYTHON_MODULE =
+  /(?<!\s)\s+([\w-]+\/)*((ana|mini)?conda|miniforge|(micro)?mamba(forge)?|python)\d*(\/\S*)?(?=\s|$)/gi
 const CREATION = new RegExp(String.raw`^(\S+ -m (venv|virtualenv)|virtualenv|uv (venv|sync)|${CONDA} (env )?create)\b`)
 
 interface Command {
@@ -90,7 +99,7 @@ export function noteActivation(draft: Draft, { unsentAt }: ActivatedScript): voi
 function withoutActivation(script: string, commands: readonly Command[]): string {
   const mayChangePath = /\bPATH=|\b(module|ml) /.test(script) && !/^#!.*csh/.test(script)
   const replace = ({ text, words, activates }: Command): string => {
-    if (CONDA_RUN.test(text)) return text.replace(CONDA_RUN, 'env')
+    if (CONDA_RUN.test(text)) return text.replace(CONDA_RUN, '$1env')
     if (activates !== undefined && mayChangePath) return 'PATH=$ROOST_ENV/bin:$PATH'
     if (activates !== undefined || SETUP.test(words)) return 'true'
     if (!MODULE_LOAD.test(words)) return text
@@ -109,15 +118,22 @@ function withoutActivation(script: string, commands: readonly Command[]): string
 function commandsOf(script: string, { directory = '/', env }: Invocation): Command[] {
   const places = ['PWD', 'SLURM_SUBMIT_DIR', 'PBS_O_WORKDIR', 'SGE_O_WORKDIR', 'LS_SUBCWD', 'ROOST_FOLDER']
   const variables = new Map([...Object.entries(env ?? {}), ...places.map((name) => [name, directory] as const)])
-  const absolute = (path: string): string => posix.resolve(variables.get('PWD') ?? directory, path)
+  let expandedChars = 0
+  const valueOf = (name: string): string | undefined => {
+    const value = variables.get(name)
+    expandedChars += value?.length ?? 0
+    return expandedChars > EXPANDED_CHARS_MAX ? `$${name}` : value
+  }
+  const absolute = (path: string): string => posix.resolve('/', valueOf('PWD') ?? directory, path)
   return splitCommands(script).map(({ text, index }) => {
     const words = text
+      .slice(0, COMMAND_CHARS_MAX)
       .replaceAll(/(\s|\\\n)+/g, ' ')
       .replaceAll(/(?<=[ =])~(?=\/|$)/g, '${HOME}')
       .replaceAll('$(pwd)', '${PWD}')
       .replaceAll(
         /\$(?:(\w+)|\{([A-Za-z_]\w*)(?::-([^}]*))?\})/g,
-        (whole, bare, braced, fallback) => variables.get(bare ?? braced) ?? fallback ?? whole,
+        (whole, bare, braced, fallback) => valueOf(bare ?? braced) ?? fallback ?? whole,
       )
       .replaceAll(/["'\\]/g, '')
     const [, name, value = ''] = /^(?:export )?(\w+)=(.{0,4096})$/.exec(words) ?? []
@@ -125,7 +141,7 @@ function commandsOf(script: string, { directory = '/', env }: Invocation): Comma
     if (words.startsWith('cd ')) variables.set('PWD', absolute(words.slice(3)))
     const conda = CONDA_ACTIVATION.exec(words) ?? (CONDA_RUN.test(text) ? CONDA_RUN.exec(words) : null)
     const sourced = SOURCED_ACTIVATION.exec(words)
-    const target = conda ? (conda[1] ?? 'base') : sourced?.[2]
+    const target = conda ? (conda.groups?.['name'] ?? 'base') : sourced?.[2]
     const venv = sourced ? `venv:${absolute(sourced[1] ?? '.')}` : undefined
     const activates = target === undefined ? venv : `conda:${target.includes('/') ? absolute(target) : target}`
     return { text, index, words, activates }
@@ -134,11 +150,26 @@ function commandsOf(script: string, { directory = '/', env }: Invocation): Comma
 
 /** Returns a script's simple commands with their positions, including those in the argument of `bash -c`. */
 function splitCommands(code: string, offset = 0): Pick<Command, 'text' | 'index'>[] {
-  return [...code.matchAll(COMMAND)].flatMap(({ 0: matched, index }) => {
+  return [...matchCommands(code)].flatMap(({ 0: matched, index }) => {
     const text = matched.trimEnd()
     const [, start, , inner = ''] = NESTED_SHELL.exec(text) ?? []
     return start ? splitCommands(inner, offset + index + start.length) : { text, index: offset + index }
   })
+}
+
+/** Yields the matches of `COMMAND`, and skips here-documents. A `<<` whose delimiter never follows is not one. */
+function* matchCommands(code: string): Generator<RegExpExecArray, void, void> {
+  const [commands, words] = [new RegExp(COMMAND), /\n\t*(\w+)$/gm]
+  const lastLines = new Map(code.matchAll(words).map(({ 1: word, index }) => [word, index]))
+  for (let match = commands.exec(code); match; match = commands.exec(code)) {
+    const [, delimiter] = match
+    if (delimiter === undefined) yield match
+    else if ((lastLines.get(delimiter) ?? 0) > match.index) {
+      words.lastIndex = commands.lastIndex
+      const end = code.matchAll(words).find(([, word]) => word === delimiter)
+      if (end) commands.lastIndex = end.index + end[0].length
+    }
+  }
 }
 
 function originOf({ text, index }: Command, script: string): Origin {
