@@ -1,7 +1,8 @@
 import { accessSync, constants, existsSync, globSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import { parse as parseToml } from 'smol-toml'
-import { isScalar, isSeq, parseDocument, visit } from 'yaml'
+import { isScalar, isSeq, visit } from 'yaml'
+import { parseYaml } from '../../lib/common/yaml/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { selectFiles } from '../data/folders/scan/index.ts'
 import { bytesText, environmentKindOf } from '../protocol/index.ts'
@@ -229,9 +230,9 @@ class Collector {
   }
 
   #addConda(file: string): void {
-    const document = parseDocument(readText(file), { schema: 'failsafe' })
+    const text = readText(file)
+    const document = parsed(file, () => parseYaml(text, { schema: 'failsafe' }))
     parsed(file, () => {
-      if (document.errors[0]) throw document.errors[0]
       if (!isSeq(document.get('dependencies'))) throw new Error('a conda environment needs a list of `dependencies`')
     })
     this.#condaSpecs.push(...textsAt(document.toJS(), 'dependencies'))

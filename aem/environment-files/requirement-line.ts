@@ -21,15 +21,18 @@ export interface Requirement {
 export const DISTRIBUTION = /\.(whl|zip|tgz|tar(\.(gz|bz2|xz|zst))?)$/i
 
 const OPTION = /^(?:(--(?:requirement|constraint|find-links|editable))[=\s]|(-[rcfe])=?)\s*(.+)$/
-const PACKAGE = /^(?:[\w.-]+\s*(\[[^\]]*\])?\s*@\s*)?(.+?)(\[[^\]]*\])?(\s*;.*|\s+--.*)?$/
+const PACKAGE = /^(?:[\w.-]+\s*(?:(\[[^\]]*\])\s*)?@\s*)?(.+?)(\[[^[\]]*\])?((?<!\s)(?:\s*;|\s+--).*)?$/
 
 const NAMED =
   /^(?:[^\s:]+::)?([a-z\d][\w.-]*)\s*(?:\[([^\]]*)\])?\s*\(?([<>=!~\d][^;()]*?)?\)?\s*(?:;(.*?))?(?:\s--.*)?$/i
 const OTHER_SYSTEM = /(sys_platform|platform_system)\s*(==\s*["'](darwin|win32|windows)|!=\s*["']linux)/i
-const WHEEL = /([\w.]+)-(\d[^-/]*)-[^/]*\.whl/
+const WHEEL = /(?<![\w.])([\w.]+)-(\d[^-/]*)-[^/]*\.whl/
+/** How much of a requirement is examined. Only its hashes are longer, and the patterns take quadratic time. */
+const REQUIREMENT_CHARS_MAX = 2_048
 
 /** Parses a requirement of pip or conda. Returns undefined for an option or a source tree, or if it is not for Linux. */
-export function requirementIn(line: string): Requirement | undefined {
+export function requirementIn(written: string): Requirement | undefined {
+  const line = written.replaceAll(/\s+/g, ' ').slice(0, REQUIREMENT_CHARS_MAX)
   const wheel = WHEEL.exec(unescape(line))
   const text = wheel ? `${wheel[1]}==${wheel[2]}${/;.*/.exec(line)?.[0] ?? ''}` : line
   const [, name, extras = '', versions = '', marker = ''] = NAMED.exec(text) ?? []

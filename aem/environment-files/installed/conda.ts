@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { stringify } from 'yaml'
-import { parsed } from '../documents.ts'
+import { parsed, textsAt } from '../documents.ts'
 import { withoutCredentials } from './indexes.ts'
 import { namesIn, textOf } from './locate.ts'
 
@@ -18,7 +18,31 @@ export interface CondaPackage {
 
 export function readCondaPackages(prefix: string): CondaPackage[] {
   const files = namesIn(join(prefix, 'conda-meta')).map((name) => join(prefix, 'conda-meta', name))
-  return files.filter((file) => file.endsWith('.json')).map((file) => parsed(file, () => JSON.parse(textOf(file))))
+  return files.filter((file) => file.endsWith('.json')).map((file) => parsed(file, () => parseRecord(textOf(file))))
+}
+
+function parseRecord(text: string): CondaPackage {
+  const record: unknown = JSON.parse(text)
+  const [name, version, build, channel = '', url = '', subdir = ''] = [
+    'name',
+    'version',
+    'build',
+    'channel',
+    'url',
+    'subdir',
+  ].map((field) => textsAt(record, field)[0])
+  if (name === undefined || version === undefined || build === undefined)
+    throw new Error('a package needs a `name`, a `version` and a `build`')
+  return {
+    name,
+    version,
+    build,
+    channel,
+    url,
+    subdir,
+    depends: textsAt(record, 'depends'),
+    files: textsAt(record, 'files'),
+  }
 }
 
 /** Returns an environment.yml with the exact builds, and adds to `notes` what it cannot keep. */

@@ -1,8 +1,8 @@
 import { readFileSync, statSync } from 'node:fs'
 import { basename, join, relative, resolve } from 'node:path'
-import { RoostError } from '../../../overlay/index.ts'
+import { RoostError, shape } from '../../../overlay/index.ts'
 import { bytesText } from '../../protocol/index.ts'
-import { parsed } from '../documents.ts'
+import { parsed, valuesAt } from '../documents.ts'
 import { localPathOf } from '../requirement-line.ts'
 import { packWheel } from '../wheel.ts'
 import { linesOf, namesIn, textOf } from './locate.ts'
@@ -47,15 +47,20 @@ function readDistribution(info: string): Distribution | undefined {
   const [name, version] = [/^Name: *(\S+)/m.exec(metadata)?.[1], /^Version: *(\S+)/m.exec(metadata)?.[1]]
   if (name === undefined || version === undefined) return undefined
   const originFile = join(info, 'direct_url.json')
-  const origin: { url?: string; dir_info?: { editable?: boolean } } = parsed(originFile, () =>
-    JSON.parse(textOf(originFile) || '{}'),
-  )
+  const origin = parsed(originFile, () => parseOrigin(textOf(originFile)))
   const files = [
     ...linesOf(join(info, 'RECORD')).map((line) => line.replace(/^"?(.*?)"?,[^,]*,[^,]*$/, '$1')),
     ...linesOf(join(info, 'installed-files.txt')).map((line) => join(basename(info), line)),
   ]
-  const project = origin.dir_info?.editable ? localPathOf(origin.url ?? '') : undefined
+  const project = origin.isEditable ? localPathOf(origin.url ?? '') : undefined
   return { name: normalName(name), version, metadata, info, files, url: origin.url, project }
+}
+
+/** Parses a direct_url.json. A package from an index has none, and so no `url`. */
+function parseOrigin(text: string): { readonly url: string | undefined; readonly isEditable: boolean } {
+  const origin: unknown = JSON.parse(text || '{}')
+  const { url } = shape.record({ url: shape.optional(shape.text(Infinity)) })(origin, 'origin')
+  return { url, isEditable: valuesAt(origin, 'dir_info.editable').includes(true) }
 }
 
 /** Reports whether a package was built from source for this platform. Indexes take only portable tags such as manylinux. */

@@ -23,7 +23,7 @@ const VARIABLES = {
 export function packageSources(prefix: string, directory: string, env: NodeJS.ProcessEnv): PackageSource[] {
   const { HOME = homedir(), XDG_CONFIG_HOME = join(HOME, '.config'), PIP_CONFIG_FILE = '' } = env
   const pip = [`${HOME}/.pip/pip.conf`, `${XDG_CONFIG_HOME}/pip/pip.conf`, `${prefix}/pip.conf`, PIP_CONFIG_FILE]
-    .map((file) => textOf(file).replaceAll(/^\s*[#;].*/gm, ''))
+    .map((file) => textOf(file).replaceAll(/^[ \t]*[#;].*/gm, ''))
     .join('\n')
   const project = readToml(join(prefix, '../pyproject.toml'))
   // Poetry keeps its environments outside the project by default.

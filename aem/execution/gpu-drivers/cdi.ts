@@ -1,7 +1,7 @@
 import { existsSync, globSync, readFileSync, statSync } from 'node:fs'
 import { normalize } from 'node:path'
-import { parse } from 'yaml'
 import { z } from 'zod'
+import { parseYaml } from '../../../lib/common/yaml/index.ts'
 import type { UnitGpu } from '../../protocol/index.ts'
 import { isLibrary, type DriverFiles } from './driver-files.ts'
 
@@ -56,7 +56,7 @@ export function readCdiSpecs(directories = DIRECTORIES): { specs: CdiSpec[]; pro
 function readSpec(file: string): CdiSpec | undefined {
   const stats = statSync(file)
   if (!stats.isFile() || stats.size > FILE_BYTES_MAX) throw new Error('it is not a file of at most 4 MiB')
-  const value = parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) as { readonly kind?: unknown } | null
+  const value = parseYaml(readFileSync(file, 'utf8')).toJS() as { readonly kind?: unknown } | null
   if (typeof value?.kind !== 'string') throw new Error('it has no `kind`')
   if (!/^(nvidia|amd)\.com\/gpu$/.test(value.kind)) return undefined
   const spec = specSchema.parse(value)

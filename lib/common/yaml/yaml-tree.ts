@@ -44,9 +44,11 @@ export function resolveTrees(documents: readonly Document[], errorAt: (node: Nod
     if (isMap(node)) {
       const keys = new Set<string>()
       for (const pair of node.items) {
-        const key = String(resolve(pair.key))
+        const resolved = resolve(pair.key)
+        const key = String(resolved)
         if (keys.has(key)) throw errorAt(isNode(pair.key) ? pair.key : node, `duplicate key \`${key}\``)
         keys.add(key)
+        pair.key = resolved
         pair.value = resolve(pair.value)
       }
     }

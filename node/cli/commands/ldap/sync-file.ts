@@ -1,6 +1,6 @@
 import { dirname, resolve } from 'node:path'
-import { parse } from 'yaml'
 import { z } from 'zod'
+import { parseYaml } from '../../../../lib/common/yaml/index.ts'
 import { readTextFile } from '../../../../lib/terminal/index.ts'
 import { isVoName, RoostError } from '../../../../overlay/index.ts'
 
@@ -49,7 +49,7 @@ export async function readSyncFile(file: string): Promise<SyncFile> {
   let value: unknown
   try {
     // Every value is read as text, so that a login such as 007 stays as it is.
-    value = parse(source, { schema: 'failsafe' })
+    value = parseYaml(source, { schema: 'failsafe' }).toJS()
   } catch (thrown) {
     throw malformed((thrown as Error).message.split('\n')[0]!.replace(/:$/, ''))
   }
