@@ -55,10 +55,10 @@ export class BandwidthLimit {
 
 /** Returns bytes per second. As in rsync, a bare number is in KiB, `M` and `MiB` are binary, and `MB` is decimal. */
 export function parseRate(text: string): number {
-  const [, number, letter, suffix] = /^(\d+\.?\d*|\.\d+) ?(?:b|([kmgt])(i?b)?)?(?:\/s)?$/i.exec(text) ?? []
+  const [, number, letter, suffix] = /^(\d+(?:\.\d*)?|\.\d+) ?(?:b|([kmgt])(i?b)?)?(?:\/s)?$/i.exec(text) ?? []
   const power = letter ? 1 + 'kmgt'.indexOf(letter.toLowerCase()) : /b/i.test(text) ? 0 : 1
   const bytesPerS = Number(number) * (suffix?.length === 1 ? 1_000 : 1_024) ** power
-  if (bytesPerS === 0 || bytesPerS >= 512) return bytesPerS
+  if (bytesPerS === 0 || (bytesPerS >= 512 && Number.isFinite(bytesPerS))) return bytesPerS
   throw new RoostError('USAGE', `--bwlimit ${text}: expected a rate of at least 512 bytes per second`, {
     hint: 'write 500 for 500 KiB/s, 1.5M for 1.5 MiB/s, or 0 for no limit',
   })

@@ -70,7 +70,7 @@ export class BlockEncoder {
 export async function* readBlocks(
   source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<Block, void, void> {
-  const reader = new ByteReader(asBuffers(source), 'a block')
+  const reader = new ByteReader(asBuffers(source), 'a block', 'TRANSFER_FAILED')
   while (await reader.hasMore()) {
     const start = await reader.read(8)
     const [payloadBytes, count] = [start.readUInt32BE(0), start.readUInt32BE(4)]

@@ -1,14 +1,18 @@
+import { RoostError, type ErrorCode } from '../../../overlay/index.ts'
+
 /** Reads exact numbers of bytes from a stream, and throws if it ends too early. */
 export class ByteReader {
   readonly #chunks: AsyncIterator<Buffer>
   readonly #what: string
+  readonly #code: ErrorCode | undefined
   #buffered: Buffer = Buffer.alloc(0)
   #position = 0
 
-  /** `what` names the data in the error. */
-  constructor(source: AsyncIterable<Buffer>, what: string) {
+  /** `what` names the data in the error, which is a `RoostError` if it has a `code`. */
+  constructor(source: AsyncIterable<Buffer>, what: string, code?: ErrorCode) {
     this.#chunks = source[Symbol.asyncIterator]()
     this.#what = what
+    this.#code = code
   }
 
   /** The number of bytes consumed so far. */
@@ -43,7 +47,8 @@ export class ByteReader {
     for (let remaining = count; remaining > 0;) {
       if (!(await this.hasMore())) {
         if (count === Infinity) return
-        throw new Error(`unexpected end of ${this.#what}`)
+        const message = `unexpected end of ${this.#what}`
+        throw this.#code ? new RoostError(this.#code, message) : new Error(message)
       }
       const part = this.#buffered.subarray(0, remaining)
       this.#buffered = this.#buffered.subarray(part.length)

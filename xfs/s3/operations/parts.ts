@@ -1,4 +1,4 @@
-import { shape } from '../../../overlay/index.ts'
+import { shape, type ShapeOf } from '../../../overlay/index.ts'
 import { PARTS_COUNT_MAX } from '../../protocol/index.ts'
 import { S3Error, type Algorithm, type Checksum } from '../wire/index.ts'
 
@@ -29,14 +29,26 @@ export function describeParts(parts: readonly ObjectPart[], hasChecksums: boolea
 
 /** Parses the parts of an object of this size. */
 export function parseParts(json: string, sizeBytes: number, algorithm: Algorithm | undefined): ObjectPart[] {
-  const { runs, checksums } = partsShape(JSON.parse(json), 'parts')
+  const { runs, checksums } = readParts(json)
   const partsCount = runs.reduce((sum, { count }) => sum + count, 0)
   if (partsCount > PARTS_COUNT_MAX || runs.reduce((sum, { bytes, count }) => sum + bytes * count, 0) !== sizeBytes)
-    throw new S3Error('InvalidPart', 'the recorded parts do not match the object; read it whole or by ranges')
+    throw mismatch()
   return runs
     .flatMap(({ bytes, count }) => Array.from({ length: count }, () => bytes))
     .map((bytes, at) => {
       const value = checksums?.[at]
       return { sizeBytes: bytes, checksum: algorithm && value ? { algorithm, value } : undefined }
     })
+}
+
+function readParts(json: string): ShapeOf<typeof partsShape> {
+  try {
+    return partsShape(JSON.parse(json), 'parts')
+  } catch {
+    throw mismatch()
+  }
+}
+
+function mismatch(): S3Error {
+  return new S3Error('InvalidPart', 'the recorded parts do not match the object; read it whole or by ranges')
 }
