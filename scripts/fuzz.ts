@@ -1,4 +1,4 @@
-// Fuzzes the parsers of peer messages and job files, and the running protocols.
+// Fuzzes the parsers of peer messages, stored data and users' files, and the running protocols.
 // Usage: node scripts/fuzz.ts --inputs 1000000 --seed 7 [--wire ID]
 import { parseArgs } from 'node:util'
 import { asRoostError, type Plain, type RoostError } from '../overlay/index.ts'
@@ -7,17 +7,25 @@ import { growCorpus, readCorpus } from '../test/fuzz/corpus.ts'
 import { Fuzzer, type Fault } from '../test/fuzz/fuzzer.ts'
 import { MANY_CELLS, ProtocolFuzzer } from '../test/fuzz/protocol-fuzzer.ts'
 import { JOB_FILES } from '../test/fuzz/job-files.ts'
+import { STORED_DATA } from '../test/fuzz/stored-data.ts'
 import { TARGETS, type Target } from '../test/fuzz/targets.ts'
+import { USER_FILES } from '../test/fuzz/user-files.ts'
 
 const PROTOCOLS = 'siege'
-const FILES = 'job-files'
+/** Targets that are fuzzed only on request, singly or by the name of their group. */
+const GROUPS = new Map([
+  ['job-files', JOB_FILES],
+  ['user-files', USER_FILES],
+  ['stored-data', STORED_DATA],
+])
 const USAGE = `node scripts/fuzz.ts [--inputs N] [--seed S] [--wire ID]... [--hex INPUT] [--no-keep] [--json]
   --inputs  total number of inputs; 10% go to running protocols and the rest to parsers
   --wire    fuzz only this target, which is one of:
             a protocol id, such as /roost/sampling/1
             ${PROTOCOLS} (running protocols on a simulated grid)
             a parser: ${TARGETS.map(({ name }) => name).join(', ')}
-            a job file format (not fuzzed by default): ${JOB_FILES.map(({ name }) => name).join(', ')}, or ${FILES} for all
+            a group that is not fuzzed by default, or one of its parsers:
+${[...GROUPS].map(([group, targets]) => `              ${group}: ${targets.map(({ name }) => name).join(', ')}`).join('\n')}
   --hex     replay one input, as printed by a failed run
   --no-keep do not update test/fuzz/corpus`
 /** Fraction of all inputs that is sent to running protocols. */
@@ -46,11 +54,12 @@ const protocolRuns = { inputs: 0, grids: 0, amplification: 0, refusedBy: new Map
 const startMs = performance.now()
 let reportedMs = startMs
 
-if (options.hex !== undefined) finish(failureOf(fuzzers[0]!.take(new Uint8Array(Buffer.from(options.hex, 'hex')))))
+if (options.hex !== undefined)
+  finish(failureOf(await fuzzers[0]!.take(new Uint8Array(Buffer.from(options.hex, 'hex')))))
 console.error(`node scripts/fuzz.ts --inputs ${options.inputs} --seed ${options.seed}`)
 const forgeriesShare = !options.fuzzesProtocols ? 0 : fuzzers.length === 0 ? 1 : FORGERIES_SHARE
 const forgeriesCount = Math.floor(options.inputs * forgeriesShare)
-finish((await feedReal()) ?? feed(options.inputs - forgeriesCount) ?? (await forge(forgeriesCount)))
+finish((await feedReal()) ?? (await feed(options.inputs - forgeriesCount)) ?? (await forge(forgeriesCount)))
 
 /** Seeds the fuzzers with real messages of every type, captured from a simulated grid with many cells. */
 async function feedReal(): Promise<Failure | undefined> {
@@ -59,17 +68,17 @@ async function feedReal(): Promise<Failure | undefined> {
   await grid.settle()
   for (const fuzzer of fuzzers)
     for (const message of grid.templates.of(fuzzer.target.channel ?? '')) {
-      const fault = fuzzer.take(encode(message as Plain))
+      const fault = await fuzzer.take(encode(message as Plain))
       if (fault !== undefined) return failureOf(fault)
     }
   return undefined
 }
 
-function feed(inputsCount: number): Failure | undefined {
+async function feed(inputsCount: number): Promise<Failure | undefined> {
   for (let inputs = 0; inputs < inputsCount;) {
     for (const fuzzer of fuzzers) {
       for (let turn = Math.min(TURN_COUNT, inputsCount - inputs); turn > 0; turn--, inputs++) {
-        const fault = fuzzer.step()
+        const fault = await fuzzer.step()
         if (fault !== undefined) return failureOf(fault)
       }
       const tooMuch = checkMemory(`--wire ${fuzzer.target.name}`)
@@ -214,11 +223,12 @@ function readOptions(): Options {
 
 function targetsOf(wire: string): readonly Target[] {
   if (wire === PROTOCOLS) return []
-  if (wire === FILES) return JOB_FILES
+  const group = GROUPS.get(wire)
+  if (group) return group
   const short = wire.startsWith('/') ? wire.split('/').slice(-2).join('-') : wire
-  const found = [...TARGETS, ...JOB_FILES].filter(
-    ({ name }) => name === short || name === `${short}-request` || name === `${short}-reply`,
-  )
+  const found = [TARGETS, ...GROUPS.values()]
+    .flat()
+    .filter(({ name }) => name === short || name === `${short}-request` || name === `${short}-reply`)
   if (found.length === 0) throw new Error(`unknown target: ${wire}`)
   return found
 }

@@ -36,6 +36,12 @@ export interface OutcomeStats {
   input: Uint8Array
 }
 
+interface Verdict {
+  readonly outcome: string
+  /** How the parser violated its contract, if it did. */
+  readonly what?: string
+}
+
 export class Fuzzer {
   readonly target: Target
   readonly outcomes = new Map<string, OutcomeStats>()
@@ -58,14 +64,17 @@ export class Fuzzer {
   }
 
   /** Generates and tests one input. */
-  step(): Fault | undefined {
+  step(): Promise<Fault | undefined> {
     return this.take(this.#make())
   }
 
-  /** Tests the given input. */
-  take(input: Uint8Array): Fault | undefined {
+  /** Tests the given input, which may take `msMax` of CPU time. */
+  async take(
+    input: Uint8Array,
+    msMax = this.target.isText ? READ_TEXT_MS_MAX : READ_MS_MAX,
+  ): Promise<Fault | undefined> {
     this.inputsCount++
-    const { outcome, what } = this.#try(input)
+    const { outcome, what } = await this.#try(input, msMax)
     if (what !== undefined) return { target: this.target.name, input, what }
     this.#note(outcome, input)
     return undefined
@@ -93,20 +102,19 @@ export class Fuzzer {
     return this.#trees.get(input)
   }
 
-  #try(input: Uint8Array): { readonly outcome: string; readonly what?: string } {
+  async #try(input: Uint8Array, msMax: number): Promise<Verdict> {
     const startMs = performance.now()
-    const result = this.#read(input)
-    const msMax = this.target.isText ? READ_TEXT_MS_MAX : READ_MS_MAX
-    if (performance.now() - startMs > msMax && this.#cpuMs(input) > msMax)
+    const result = await this.#read(input)
+    if (performance.now() - startMs > msMax && (await this.#cpuMs(input)) > msMax)
       return { outcome: '', what: `parsing took more than ${msMax} ms` }
     for (const key in {}) return { outcome: '', what: `prototype pollution: every object now has the property ${key}` }
     return result
   }
 
-  #read(input: Uint8Array): { readonly outcome: string; readonly what?: string } {
+  async #read(input: Uint8Array): Promise<Verdict> {
     let value: unknown
     try {
-      value = this.target.read(input)
+      value = await this.target.read(input)
     } catch (thrown) {
       if (!(thrown instanceof RoostError)) return { outcome: '', what: `the parser threw ${describe(thrown)}` }
       if (thrown.code === 'INTERNAL')
@@ -120,14 +128,14 @@ export class Fuzzer {
   }
 
   /** Returns the thread CPU time needed to parse an input, as the better of two runs. */
-  #cpuMs(input: Uint8Array): number {
-    const tries = [1, 2].map(() => {
+  async #cpuMs(input: Uint8Array): Promise<number> {
+    const measure = async (): Promise<number> => {
       const before = process.threadCpuUsage()
-      this.#read(input)
+      await this.#read(input)
       const { user, system } = process.threadCpuUsage(before)
       return (user + system) / 1_000
-    })
-    return Math.min(...tries)
+    }
+    return Math.min(await measure(), await measure())
   }
 
   #note(outcome: string, input: Uint8Array): void {

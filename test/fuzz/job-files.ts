@@ -1,6 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { JOB_TEXT_BYTES_MAX, parseJobTexts } from '../../aem/description/index.ts'
+import { strayPlaceholderNotes } from '../../aem/commands/launch/stray-placeholders.ts'
+import { JOB_TEXT_BYTES_MAX, parseJobTexts, type ReadOptions } from '../../aem/description/index.ts'
+import type { JobFields } from '../../aem/protocol/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { jobExamples } from '../../scripts/docs/pages.ts'
 import type { Target } from './targets.ts'
@@ -15,6 +17,36 @@ const SCRIPT = `#!/bin/sh
 #SBATCH --array=1-9%2 --output=logs/%x-%A_%a.txt --dependency=afterok:7m2k4qz0ab
 #SBATCH --export=ALL,A=1 --gres=gpu:a100:2 --mail-type=END,FAIL --mail-user=ada@example.org
 srun ./render "$SLURM_ARRAY_TASK_ID"
+`
+const ACTIVATING = `#!/bin/bash
+#SBATCH --time=10
+#ROOST env-from: venv:.venv
+module load gcc python/3.12
+export DATA="$HOME/data" # inputs
+cd \${SLURM_SUBMIT_DIR:-.}
+if [ -d $(pwd) ]; then source .venv/bin/activate; fi
+eval "$(conda shell.bash hook)"
+cat <<EOF >notes
+a b
+EOF
+srun -n 2 bash -c 'python train.py $DATA' 2>log
+`
+const CONDA_RUN = `#!/bin/sh
+#ROOST env-from: conda:lab
+source ~/miniforge3/etc/profile.d/conda.sh
+conda activate lab
+srun conda run --no-capture-output -n lab python a.py
+`
+const NEXTFLOW = `#!/bin/bash
+#SBATCH -J nf-align
+#SBATCH --no-requeue
+#SBATCH --signal B:USR2@30
+    trap on_term TERM INT USR2
+`
+const PLACEHOLDERS = `run: [convert, '{}', '{/.}.png']
+each: '*.jpg'
+name: 'convert {#}'
+env: { OUT: 'out/{.}', INDEX: '$ROOST_ARRAY_INDEX' }
 `
 const VISHNU = `#!/bin/sh
 #% vishnu_job_name=render
@@ -44,19 +76,24 @@ const JSDL = `<?xml version="1.0"?>
   </JobDescription>
 </JobDefinition>`
 
+const SUBMITTER: ReadOptions = { directory: '/home/ada/work', env: { HOME: '/home/ada' } }
+
 export const JOB_FILES: readonly Target[] = [
-  jobFile('job-yaml', jobExamples()),
+  jobFile('job-yaml', [...jobExamples(), PLACEHOLDERS]),
   jobFile('job-script', [SCRIPT, VISHNU]),
+  jobFile('job-activation', [ACTIVATING, CONDA_RUN], 'job', SUBMITTER),
+  jobFile('job-nextflow', [NEXTFLOW], '.command.run', SUBMITTER),
   jobFile('job-jdl', [JDL, ...publishedIn('jdl')]),
   jobFile('job-jsdl', [JSDL, ...publishedIn('jsdl')]),
 ]
 
-function jobFile(name: string, texts: readonly string[]): Target {
+function jobFile(name: string, texts: readonly string[], file = 'job', options: ReadOptions = {}): Target {
   return {
     name,
     bytesMax: JOB_TEXT_BYTES_MAX,
     read: (bytes) => {
-      const jobs = parseJobTexts(textOf(bytes), 'job')
+      const jobs = parseJobTexts(textOf(bytes), file, undefined, options)
+      for (const job of jobs) strayPlaceholderNotes(job.raw as JobFields)
       return { ...jobs[0]!.description, isOneOfSeveral: jobs.length > 1, notes: jobs[0]!.notes }
     },
     isMessage: false,

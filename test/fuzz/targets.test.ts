@@ -16,10 +16,10 @@ test('the fuzzer covers every protocol id in the source', () => {
   expect([...new Set(found)].filter((id) => !known.has(id))).toEqual([])
 })
 
-test('every target has a valid seed input', () => {
+test('every target has a valid seed input', async () => {
   for (const target of TARGETS) {
     const fuzzer = new Fuzzer(target, { seed: 1 })
-    for (const input of [...target.seeds, ...readCorpus(target.name).values()]) fuzzer.take(input)
+    for (const input of [...target.seeds, ...readCorpus(target.name).values()]) await fuzzer.take(input)
     expect([target.name, fuzzer.acceptedCount > 0]).toEqual([target.name, true])
   }
 })

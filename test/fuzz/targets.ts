@@ -33,6 +33,7 @@ import {
 import { readStoredState } from '../../overlay/discovery/stored-state.ts'
 import { readPassiveView } from '../../overlay/sampling/passive-views.ts'
 import { jobWire } from '../../aem/protocol/index.ts'
+import { catalogCommand, catalogQuery, catalogReply } from '../../xfs/protocol/index.ts'
 import { metricCopyWire } from '../../plugins/monitor/history/model/index.ts'
 import { alertsWire } from '../../plugins/monitor/alerts/protocol/index.ts'
 import { decode, encode } from '../../node/codec/index.ts'
@@ -54,7 +55,7 @@ import { TUNNEL_HEAD_BYTES_MAX } from '../../node/net/streams/tunnel.ts'
 import { readAuthority } from '../../node/vo/check.ts'
 import { drawPeerId } from '../../sim/engine/peer-ids.ts'
 import { SimulatedCrypto } from '../../sim/engine/crypto.ts'
-import { goldenProtocols } from '../golden/examples.ts'
+import { goldenProtocols, type GoldenProtocol } from '../golden/examples.ts'
 import { loginOf } from '../overlay/roster/signers.ts'
 import { holePunchWire } from '../../node/net/hole-punch.ts'
 
@@ -65,7 +66,7 @@ export interface Target {
   readonly name: string
   /** Maximum input size. The parser itself rejects longer input. */
   readonly bytesMax: number
-  /** Returns a value or throws a `RoostError`. Anything else is a bug. */
+  /** Returns a value or throws a `RoostError`, or does so through a promise. Anything else is a bug. */
   read(bytes: Uint8Array): unknown
   /** Whether the result is a message, which must survive being encoded and parsed again. */
   readonly isMessage: boolean
@@ -76,6 +77,8 @@ export interface Target {
    * because some seeds are third-party files.
    */
   readonly isText?: true
+  /** Marks a parser that skips what it cannot read, and so rejects nothing. */
+  readonly acceptsAll?: true
   /** Valid inputs to start from. */
   readonly seeds: readonly Uint8Array[]
   /** The `Templates` channel under which a simulated grid records real messages for this target. */
@@ -152,6 +155,10 @@ export const TARGETS: readonly Target[] = [
   ofGolden('job-events-1', BODY_BYTES_MAX),
   ofGolden('replica-entries-1', BODY_BYTES_MAX),
   ofGolden('unit-events-1', BODY_BYTES_MAX),
+  ofGolden('job-log-6-command', BODY_BYTES_MAX),
+  ofCatalog('command', catalogCommand),
+  ofCatalog('query', catalogQuery),
+  ofCatalog('reply', catalogReply),
   {
     ...ofParse('descriptor', BODY_BYTES_MAX, (value) => readDescriptor(value, 'descriptor')),
     seeds: descriptorSeeds(),
@@ -171,6 +178,7 @@ export const TARGETS: readonly Target[] = [
     name: 'error',
     bytesMax: ERROR_BYTES_MAX,
     read: decodeError,
+    acceptsAll: true,
     isMessage: false,
     isTree: true,
     seeds: [encode({ code: 'BUSY', message: 'later', hint: 'wait', certain: true, data: { countMax: 3 }, line: 1 })],
@@ -211,7 +219,9 @@ function shortName(wireId: string): string {
 
 function ofParse(name: string, bytesMax: number, parse: (value: unknown) => unknown): Target {
   const read = (bytes: Uint8Array): unknown => parse(decode(bytes, { bytesMax }))
-  return { name, bytesMax, read, isMessage: true, isTree: true, seeds: goldenSeeds(name) }
+  // Each later extension of a protocol has a golden file of its own.
+  const goldens = goldenProtocols.filter((golden) => golden.name === name || golden.parse === parse)
+  return { name, bytesMax, read, isMessage: true, isTree: true, seeds: goldens.flatMap(goldenSeeds) }
 }
 
 function ofGolden(name: string, bytesMax: number): Target {
@@ -220,11 +230,19 @@ function ofGolden(name: string, bytesMax: number): Target {
   return ofParse(name, bytesMax, golden.parse)
 }
 
+/** Builds the target for one kind of catalog message, with the examples of every catalog format. */
+function ofCatalog(kind: string, parse: (value: unknown, path: string) => unknown): Target {
+  const kindOf = (name: string): string => /-(query|reply)$/.exec(name)?.[1] ?? 'command'
+  const goldens = goldenProtocols.filter(({ name }) => name.startsWith('catalog-') && kindOf(name) === kind)
+  return {
+    ...ofParse(`catalog-${kind}`, BODY_BYTES_MAX, (value) => parse(value, kind)),
+    seeds: goldens.flatMap(goldenSeeds),
+  }
+}
+
 /** Returns the encodings of the current examples and of all released ones. */
-function goldenSeeds(name: string): Uint8Array[] {
-  const golden = goldenProtocols.find((protocol) => protocol.name === name)
-  if (golden === undefined) return []
-  const path = join(import.meta.dirname, '../golden', `${name}.tsv`)
+function goldenSeeds(golden: GoldenProtocol): Uint8Array[] {
+  const path = join(import.meta.dirname, '../golden', `${golden.name}.tsv`)
   const stored = readFileSync(path, 'utf8')
     .trim()
     .split('\n')

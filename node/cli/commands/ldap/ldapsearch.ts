@@ -83,7 +83,7 @@ export function ldapSearcher(file: SyncFile, password: string | undefined, signa
 }
 
 /** Parses ldapsearch's extended LDIF (RFC 2849), in which results and referrals are records too. */
-function parseLdif(text: string): LdapEntry[] {
+export function parseLdif(text: string): LdapEntry[] {
   const blocks = text.replaceAll('\n ', '').split('\n\n')
   return blocks.map(parseRecord).filter((record) => record.size > 0)
 }
