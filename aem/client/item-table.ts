@@ -25,15 +25,7 @@ export function parseTable(source: string, label: string, notes: string[]): Tabl
   const [directive = '', declared] = /^"?sep=(.)"?[,;\t]*(?=\n)/i.exec(source) ?? []
   const text = source.slice(directive.length)
   const dialect = detectDialect(text, declared === undefined ? SEPARATORS : [declared], fault)
-  const all = [
-    ...csvRows(text, dialect)
-      .filter((row) => filledCount(row) > 0)
-      .take(ROWS_COUNT_MAX + 1),
-  ]
-  if (all.length > ROWS_COUNT_MAX)
-    throw new RoostError('USAGE', `${label} has more than ${ELEMENTS_COUNT_MAX} rows`, {
-      hint: 'split it over several jobs',
-    })
+  const all = filledRows(text, dialect, label)
   const headerAt = headerIndex(all)
   const [header, ...body] = all.slice(headerAt)
   if (!header) throw fault(1, 'the table is empty')
@@ -59,6 +51,19 @@ export function parseTable(source: string, label: string, notes: string[]): Tabl
     return { line, cells: cells.filter((_, at) => names[at]) }
   })
   return { columns, rows: rows.filter((row) => filledCount(row) > 0) }
+}
+
+/** Reads the rows that are not blank. Stops early if there are too many, because they would fill the heap. */
+function filledRows(text: string, dialect: CsvDialect, label: string): CsvRow[] {
+  const rows: CsvRow[] = []
+  for (const row of csvRows(text, dialect)) {
+    if (filledCount(row) > 0) rows.push(row)
+    if (rows.length > ROWS_COUNT_MAX)
+      throw new RoostError('USAGE', `${label} has more than ${ELEMENTS_COUNT_MAX} rows`, {
+        hint: 'split it over several jobs',
+      })
+  }
+  return rows
 }
 
 function problemWith(columns: readonly string[]): string | undefined {

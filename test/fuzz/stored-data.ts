@@ -54,7 +54,7 @@ export const STORED_DATA: readonly Target[] = [
   ofJson('s3-parts', describeParts([{ sizeBytes: 4 }, { sizeBytes: 5 }], false)[0]!, readParts),
   { ...ofJson('result-journal', `\n${JSON.stringify(RESULT_RECORD)}`, readResultJournal), acceptsAll: true },
   ofBinary('blocks', Buffer.concat([uints(9, 2, 4, 5), DATA, compressedBlock(2_000, 2_000)]), (bytes) =>
-    Array.fromAsync(readBlocks([bytes]), ({ parts }) => parts.length),
+    countOf(readBlocks([bytes])),
   ),
   ofBinary('parcel', packParcel([DATA, DATA]), unpackParcel),
   ofBinary('dht-reply', Buffer.concat([Uint8Array.of(8, 3), dhtContact(8, 1), dhtContact(9, 2)]), readDhtReply),
@@ -138,7 +138,13 @@ function readChunkPack(pack: Uint8Array): Promise<unknown> {
 function readBundle(bytes: Uint8Array): Promise<unknown> {
   const chunks = Readable.from([{ index: 0, bytes: DATA.length, hash: objectHash(DATA) } as Chunk])
   const file = { offset: 0, sizeBytes: DATA.length, isEncrypted: false, chunks }
-  return withFiles({ bundle: bytes }, (directory) => Array.fromAsync(readObjects(join(directory, 'bundle'), file)))
+  return withFiles({ bundle: bytes }, (directory) => countOf(readObjects(join(directory, 'bundle'), file)))
+}
+
+async function countOf(items: AsyncIterable<unknown>): Promise<number> {
+  let count = 0
+  for await (const _item of items) count++
+  return count
 }
 
 function bundle(): Buffer {

@@ -160,14 +160,15 @@ function splitCommands(code: string, offset = 0): Pick<Command, 'text' | 'index'
 /** Yields the matches of `COMMAND`, and skips here-documents. A `<<` whose delimiter never follows is not one. */
 function* matchCommands(code: string): Generator<RegExpExecArray, void, void> {
   const [commands, words] = [new RegExp(COMMAND), /\n\t*(\w+)$/gm]
-  const lastLines = new Map(code.matchAll(words).map(({ 1: word, index }) => [word, index]))
+  const lastLines = new Map(Array.from(code.matchAll(words), ({ 1: word, index }) => [word, index]))
   for (let match = commands.exec(code); match; match = commands.exec(code)) {
     const [, delimiter] = match
     if (delimiter === undefined) yield match
     else if ((lastLines.get(delimiter) ?? 0) > match.index) {
       words.lastIndex = commands.lastIndex
-      const end = code.matchAll(words).find(([, word]) => word === delimiter)
-      if (end) commands.lastIndex = end.index + end[0].length
+      let end = words.exec(code)
+      while (end && end[1] !== delimiter) end = words.exec(code)
+      if (end) commands.lastIndex = words.lastIndex
     }
   }
 }
