@@ -39,6 +39,8 @@ export class PendingCopies {
     // A member misses the inputs of the jobs that are submitted while it is away.
     const away = membersOf(this.#group()).filter((peer) => this.#absences.awayMs(peer) > 0)
     this.add(this.#away.filter((peer) => !away.includes(peer)))
+    // Only a majority is sure to have a large folder, and the votes may now move to any member that is left.
+    if (away.some((peer) => !this.#away.includes(peer))) this.add(membersOf(this.#group()))
     this.#away = away
     const { nowMs } = this.#host.runtime
     for (const [peer, dueMs] of this.#dueMs) {

@@ -9,8 +9,9 @@ const SNAPSHOTS_COUNT_MAX = 1_000
 
 /**
  * Chooses the replicas of a job log that get a folder. A job outlives only a minority of them, and every majority
- * includes one that has the folder, so a large one needs no copy beyond a majority. If any replica may sleep, all get
- * it, because the votes can move to a single one.
+ * includes one that has the folder, so a large one needs no copy beyond a majority. That holds only among equal replicas that
+ * do not sleep. Otherwise the votes can move to a single one, so all get it. The rest also get it once a replica is away
+ * (protocol/log/pending-copies.ts).
  */
 export class ReplicaChoice {
   readonly #host: Pick<Host, 'self' | 'nodes'>
@@ -28,9 +29,11 @@ export class ReplicaChoice {
     workers: readonly PeerId[] = [],
   ): readonly PeerId[] {
     const { self, nodes } = this.#host
-    const isUp = (node: PeerId): boolean =>
-      nodes.get(node)?.state === 'alive' && availabilityOf(nodes.get(node))?.kind === 'always'
-    if (!isLargeFolder({ bytes, files: entries.length }) || ![self, ...others].every(isUp)) return others
+    const { kind = 'sometimes' } = availabilityOf(nodes.get(self)) ?? {}
+    const isEqual = (node: PeerId): boolean =>
+      nodes.get(node)?.state === 'alive' && availabilityOf(nodes.get(node))?.kind === kind
+    if (!isLargeFolder({ bytes, files: entries.length }) || kind === 'sometimes' || !others.every(isEqual))
+      return others
     const preferred = [...(this.#chosen.get(snapshotKey(name)) ?? []), ...workers, ...others]
     const chosen = [...new Set(preferred)].filter((node) => others.includes(node))
     chosen.length = Math.ceil(others.length / 2)

@@ -126,10 +126,13 @@ test('a Slurm script runs in place on a shared file system', async () => {
 })
 
 test('a job from the client library gets its folder after the submit node is lost', async () => {
-  const directory = folderWith({ 'data/a': 'survives' })
+  const directory = folderWith({ 'data/a': 'survives', 'data/large': Buffer.alloc(17 * 1024 ** 2, 2) })
+  const holders = (): string[] => globSync(`*/**/folders/*/chunks/*/${sha256Of('survives')}`, { cwd: grid })
   const job = { run: 'grep survives data/a', nodes: 2, hold: true, stage: { in: ['data'] } }
   const { id } = await (await clientAt(1)).submit(job, { directory })
+  expect(holders()).toHaveLength(2)
   await killDaemon(grid, 1)
+  await until('the last replica has the folder too', () => holders().length === 3)
   const client = await clientAt(2)
   await until('another node controls the job', () => client.wish('release', id).then(Boolean, () => false))
   const events = await (await client.fetch(`/aem/jobs/${id}/events?from=1&follow=true`)).text()
