@@ -5,12 +5,11 @@
 // machine must be idle. Each round has a new grid and new data.
 
 import { mkdirSync, readFileSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { hasSshd, startSshd } from '../test/support/sshd.ts'
 import { hasPrograms } from '../test/xfs/local-trees.ts'
-import { noise, run } from './support/copies.ts'
+import { run } from './support/copies.ts'
 import { withGrid, type BenchGrid } from './support/grid.ts'
 import { cpuSeconds, peakResidentMib } from './support/process.ts'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
@@ -110,7 +109,7 @@ async function measureDataSet(grid: BenchGrid, { name, fill, cpuUnit, unitsPerCp
 async function measureNeighbours(grid: BenchGrid): Promise<void> {
   const sh = shellIn(grid)
   await sh('"$ROOST" fs mk v; "$ROOST" run -- true')
-  await writeFile(join(grid.dir, 'large'), noise(mibCount))
+  await sh(`head -c ${mibCount}M /dev/urandom >../large`)
   const commands = ['ps --all', 'find true']
   const timeAll = async (): Promise<number[]> => {
     const times: number[] = []
