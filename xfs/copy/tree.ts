@@ -114,15 +114,16 @@ export function copiedMode(sourceMode: number, copy?: { readonly mode: number; r
 
 /**
  * Returns the mode with which `source` updates an entry of a volume without giving other members more access. If the
- * source is closed to the group or to others, so is the result. A mirror also loses single rights that its source lacks.
+ * source is closed to the group or to others, so is the result. A mirror also loses single rights that its source lacks,
+ * except those that were given to a group or an ACL.
  */
 export function keptMode(
   { type, mode }: Pick<TreeEntry, 'type' | 'mode'>,
-  existing: Pick<TreeEntry, 'mode' | 'members'>,
+  existing: Pick<TreeEntry, 'mode' | 'members' | 'group'>,
   isMirror = false,
 ): number {
   const open = (mode & 0o070 ? 0o070 : 0) | (mode & 0o007 ? 0o007 : 0)
-  const limit = isMirror ? (mode & 0o077) | (existing.members ? open & 0o070 : 0) : open
+  const limit = isMirror ? (mode & 0o077) | ((existing.members ?? existing.group) ? open & 0o070 : 0) : open
   const kept = (mode & ~0o077) | (existing.mode & limit)
   // The sticky bit stops those who can write from removing each other's entries.
   if (type === 'directory') return kept & 0o022 ? kept | (existing.mode & 0o1000) : kept

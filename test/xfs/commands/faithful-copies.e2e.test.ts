@@ -207,6 +207,9 @@ test('sync says how many stricter modes it has kept, and widens them with -a', a
   expect(stderr).toMatch(/0 updated.*\n.*stricter permissions on 2 entries.*-a\n$/)
   await fs('sync -a closed w:/')
   expect(await entryOf('w', '/closed/f')).toMatchObject({ mode: 0o644 })
+  for (const command of [`group w lab ${ANN}`, 'chgrp -R lab w:/closed', 'chmod -R g+w w:/closed', 'sync closed w:/'])
+    await fs(command)
+  expect(await entryOf('w', '/closed/f')).toMatchObject({ mode: 0o664 })
 })
 
 test('a default ACL does not make files executable', async () => {

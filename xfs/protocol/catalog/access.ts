@@ -1,4 +1,5 @@
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
+import { MASK_FORMAT } from './format.ts'
 import type { Inode } from './rows.ts'
 
 /** The permission bits for each kind of access to an inode. */
@@ -63,12 +64,16 @@ type NumberedChange = Omit<AccessChange, 'member'> & { readonly member?: number 
 
 /**
  * Returns what a new inode inherits from its directory: the group, as on BSD, and the default ACL. The requested mode
- * limits the result. For the group bits, it only matters whether any is set, because a mode such as 0644 was chosen
- * with groups in mind and is not meant as a mask.
+ * limits the result. A mode such as 0644 has been through the umask and is not meant as a mask, so if any group bit is
+ * set, the owner's bits count too. Before `MASK_FORMAT`, all bits do.
  */
-export function inherited({ defaults, group }: Inode, { type, mode }: Pick<Inode, 'type' | 'mode'>): Access {
+export function inherited(
+  { defaults, group }: Inode,
+  { type, mode }: Pick<Inode, 'type' | 'mode'>,
+  format: number,
+): Access {
   if (!defaults || type === 'link') return { mode, ...(group && { group }) }
-  const wanted = (mode & 0o070) === 0 ? mode : mode | 0o070
+  const wanted = (mode & 0o070) === 0 ? mode : mode | (format >= MASK_FORMAT ? (mode >> 3) & 0o070 : 0o070)
   const given = { mode: wanted & (~0o777 | defaults.mode), members: defaults.members, ...(group && { group }) }
   return type === 'directory' ? { ...given, defaults } : given
 }

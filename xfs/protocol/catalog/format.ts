@@ -21,6 +21,8 @@ export const LINEAGE_FORMAT = 6
 export const MERGE_FORMAT = 6
 /** The format in which small files are committed in parcels, and whose stores accept them. */
 export const PARCEL_FORMAT = 6
+/** The format in which a default ACL's entries get no more rights on a new file than its owner asks for. */
+export const MASK_FORMAT = 6
 /** The format in which a volume can allow offline work. */
 const OFFLINE_FORMAT = 6
 /** The format in which files can be archived. */

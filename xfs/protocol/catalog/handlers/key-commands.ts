@@ -1,6 +1,7 @@
 import type { ApplyContext, PeerId } from '../../../../overlay/index.ts'
 import { inherited, STICKY } from '../access.ts'
 import { isKeyPath } from '../bucket/index.ts'
+import { CATALOG_FORMAT } from '../format.ts'
 import type { CatalogReply } from '../messages.ts'
 import { wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
@@ -148,8 +149,8 @@ function prune(state: CatalogState, key: string, first: number, by: number, mome
 function isDisposable(tree: Tree, number: number, parent: number): boolean {
   const inode = tree.inode(number)
   if (!inode.isImplicit || inode.attributes || !tree.isEmpty(number)) return false
-  const [actual, usual] = [inode, inherited(tree.inode(parent), DIRECTORY)].map(({ mode, group, members, defaults }) =>
-    JSON.stringify([mode, group, members, defaults?.mode, defaults?.members]),
+  const [actual, usual] = [inode, inherited(tree.inode(parent), DIRECTORY, CATALOG_FORMAT)].map(
+    ({ mode, group, members, defaults }) => JSON.stringify([mode, group, members, defaults?.mode, defaults?.members]),
   )
   return actual === usual
 }

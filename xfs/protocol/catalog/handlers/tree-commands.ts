@@ -1,5 +1,6 @@
 import { inherited } from '../access.ts'
 import type { EntryName } from '../entry-names.ts'
+import { formatInUse } from '../format.ts'
 import type { TrashCause } from '../history-rows.ts'
 import type { CatalogReply } from '../messages.ts'
 import { posixError } from '../posix.ts'
@@ -98,7 +99,7 @@ export function createInode(
   const number = reserved ?? volume.nextInode
   if (reserved === undefined) state.rows.volume.set('', { ...volume, nextInode: number + 1 })
   const times = { modifiedMs: atMs, changedMs: atMs }
-  const access = inherited(state.tree.inode(directory), made)
+  const access = inherited(state.tree.inode(directory), made, formatInUse(state.volume))
   state.tree.setInode(number, { linksCount: 1, sizeBytes: 0, version: 0, ...times, ...made, ...access })
   state.tree.attach(directory, name, number, atMs)
   state.changes.record('create', { directory, name }, number, atMs)
