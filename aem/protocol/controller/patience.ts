@@ -50,7 +50,7 @@ export type Wait =
   /** Its lease has yet to end, or it is frozen and worth waiting for. */
   | ({ readonly type: 'running' | 'frozen' } & Pick<Patience, 'frozenMs'> & Partial<Patience>)
   /** It has no lease, because it could not run anywhere else. */
-  | { readonly type: 'awaited'; readonly hasOtherNode: boolean }
+  | { readonly type: 'awaited'; readonly cause: keyof typeof AWAITED_CAUSES }
   /** The controller itself may be the one that is cut off. */
   | { readonly type: 'isolated'; readonly frozenMs: number | undefined }
 
@@ -80,6 +80,12 @@ export function workMsOf({ startedAtMs, checkpoints, description }: JobView, atM
   return Math.max(0, atMs - Math.max(startedAtMs ?? atMs, savedAtMs))
 }
 
+const AWAITED_CAUSES = {
+  'no-retry': 'the job may not be restarted',
+  'no-node': 'no other node matched the job',
+  'no-replica': 'the job started before its log had replicas',
+} as const
+
 /** Says what a job waits for, until when, and how to end the wait. The first clause names the node. */
 export function describeWait({ id, description }: JobView, name: string, sinceMs: number, wait: Wait): string {
   const at = (afterMs: number): string => utcText(sinceMs + afterMs)
@@ -87,7 +93,7 @@ export function describeWait({ id, description }: JobView, name: string, sinceMs
     if (wait.type === 'isolated') return ['this machine reaches no other, so it does not give the job up']
     if (wait.type === 'awaited')
       return [
-        `${wait.hasOtherNode ? 'the job may not be restarted' : 'no other node matched the job'}, so it keeps running there`,
+        `${AWAITED_CAUSES[wait.cause]}, so it keeps running there`,
         `if that machine is gone for good, cancel the job or run \`roost node rm ${name}\``,
       ]
     const { frozenMs, moveAfterMs = frozenMs, loseAfterMs = frozenMs } = wait

@@ -125,11 +125,11 @@ export class UnitSilence {
     const sinceMs = silentSinceMs(view, unit.index) ?? this.#wallMsAt(this.#downSinceMs)
     const { isAwaited, frozenMsMax } = view.terms ?? {}
     if (isAwaited && wallMs - sinceMs < (frozenMsMax ?? Infinity)) {
-      await this.#logWait(unit, sinceMs, { type: 'awaited', hasOtherNode: frozenMsMax !== undefined })
+      await this.#logWait(unit, sinceMs, { type: 'awaited', cause: frozenMsMax === undefined ? 'no-node' : 'no-retry' })
       return Infinity
     }
     if (this.#startedAtOrigin(unit)) {
-      await this.#logWait(unit, sinceMs, { type: 'awaited', hasOtherNode: true })
+      await this.#logWait(unit, sinceMs, { type: 'awaited', cause: 'no-replica' })
       return Infinity
     }
     return this.#inTouchSinceMs === Infinity ? this.#waitForContact(unit, sinceMs) : undefined
