@@ -1,6 +1,6 @@
 export { appArmorProfile, needsAppArmorProfile } from './apparmor.ts'
 export { applySetup } from './apply-setup.ts'
-export { filesOf, findInstallation, type Installation } from './installation.ts'
+export { filesOf, findInstallation, programFilesOf, type Installation } from './installation.ts'
 export {
   canManage,
   findService,

@@ -8,7 +8,7 @@ export type Installation = { readonly home: string } & (
   | { readonly kind: 'debian' | 'npm' | 'checkout' }
 )
 
-/** What a tarball unpacks, and what a rollout's upgrade leaves beside it. */
+/** What a tarball unpacks beside the program, and what a rollout's upgrade leaves there. */
 const TARBALL_FILES = [
   'share/doc/roost',
   'share/man/man1/roost.1.gz',
@@ -18,7 +18,6 @@ const TARBALL_FILES = [
   'share/fish/vendor_completions.d/roost.fish',
   'lib/roost.new',
   'lib/roost.previous',
-  'lib/roost',
 ]
 
 /** Describes the installation that an entry script belongs to. */
@@ -34,14 +33,17 @@ export function findInstallation(entry: string): Installation {
 
 /** Lists the files and directories of an installation, unless a package manager or Git is in charge of them. */
 export function filesOf(installation: Installation): string[] {
-  if (installation.kind === 'deploy') {
-    const { versions } = installation
-    return [...commandLinkTo(versions), versions]
-  }
-  if (installation.kind !== 'tarball') return []
-  const { prefix, home } = installation
+  if (installation.kind !== 'tarball') return programFilesOf(installation)
+  const { prefix } = installation
   const found = TARBALL_FILES.flatMap((pattern) => globSync(pattern, { cwd: prefix }))
-  return [...commandLinkTo(home), ...found.map((path) => join(prefix, path))]
+  return [...found.map((path) => join(prefix, path)), ...programFilesOf(installation)]
+}
+
+/** Lists the part of `filesOf` that the `roost` command needs to run. */
+export function programFilesOf(installation: Installation): string[] {
+  if (installation.kind !== 'deploy' && installation.kind !== 'tarball') return []
+  const directory = installation.kind === 'deploy' ? installation.versions : installation.home
+  return [directory, ...commandLinkTo(directory)]
 }
 
 /** Returns `bin/roost` if it leads into a directory in `lib` beside it, and not to another installation. */

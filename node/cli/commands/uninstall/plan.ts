@@ -17,6 +17,8 @@ export interface Removal {
   readonly setup: readonly SetupChange[]
   /** The files and directories to delete, with the program last. */
   readonly paths: readonly string[]
+  /** The paths among them that this command needs in order to be repeated. */
+  readonly program: readonly string[]
   readonly kept: readonly { readonly path: string; readonly reason: string }[]
 }
 
@@ -88,7 +90,8 @@ export async function planRemoval(session: Session, flags: Flags): Promise<Remov
     return isShared && hasOtherDaemons(daemons, processes) ? 'another daemon on this machine uses it' : undefined
   }
   for (const change of setup.filter(reasonToKeep)) kept.push({ path: change.path, reason: reasonToKeep(change) ?? '' })
-  return { daemons, setup: setup.filter((change) => !reasonToKeep(change)), paths, kept }
+  const program = services.programFilesOf(installation).filter((path) => paths.includes(path))
+  return { daemons, setup: setup.filter((change) => !reasonToKeep(change)), paths, program, kept }
 }
 
 /** Sorts the user's directories: this machine's alone, those of all machines with this home, and unusual ones. */

@@ -74,7 +74,7 @@ function requireRemovable({ daemons, paths }: Removal, env: Session['host']['env
     }
 }
 
-async function remove({ daemons, setup, paths }: Removal): Promise<void> {
+async function remove({ daemons, setup, paths, program }: Removal): Promise<void> {
   // This comes first, so that nothing has changed if sudo refuses.
   services.applySetup(setup)
   for (const { dataDir, service, fetch } of daemons) {
@@ -85,7 +85,9 @@ async function remove({ daemons, setup, paths }: Removal): Promise<void> {
   while (findUsers(paths).length > 0 && performance.now() < deadlineMs) await sleep(POLL_MS)
   const [user] = findUsers(paths)
   if (user) throw inUse(user)
-  for (const path of paths) await deleteTree(path)
+  for (const path of paths) if (!program.includes(path)) await deleteTrees([path])
+  // A single `rm` finishes even if this process is killed, so no half of the program is left.
+  if (program.length > 0) await deleteTrees(program)
 }
 
 /** Lists the processes that use any of these directories, except this command and those that started it. */
@@ -125,23 +127,31 @@ async function deleteOldVersions(session: Session, flags: Flags): Promise<void> 
   if (!flags['dryRun']) {
     if (unused.length > 0) await confirmChanges(session, flags)
     await record()
-    for (const path of unused) await deleteTree(path)
+    for (const path of unused) await deleteTrees([path])
   }
   output.document({ deleted: unused, isChanged: unused.length > 0 && !flags['dryRun'] })
   if (unused.length === 0) output.line('there are no unused versions')
 }
 
-/** Deletes a file or directory, without following links or entering other file systems. */
-async function deleteTree(path: string): Promise<void> {
+/** Deletes files or directories, without following links or entering other file systems. */
+async function deleteTrees(paths: readonly string[]): Promise<void> {
   // Jobs and environments leave read-only directories. `rm` reports whatever this cannot fix.
-  await runProgram('find', [path, '-xdev', '-type', 'd', '!', '-perm', '-700', '-exec', 'chmod', 'u+rwx', '{}', ';'], {
-    timeoutMs: Infinity,
-    truncates: true,
-  })
-  const args = [process.platform === 'linux' ? '--one-file-system' : '-x', '-rf', '--', path]
+  await runProgram(
+    'find',
+    [...paths, '-xdev', '-type', 'd', '!', '-perm', '-700', '-exec', 'chmod', 'u+rwx', '{}', ';'],
+    {
+      timeoutMs: Infinity,
+      truncates: true,
+    },
+  )
+  const args = [process.platform === 'linux' ? '--one-file-system' : '-x', '-rf', '--', ...paths]
   const { failure, stderr } = await runProgram('rm', args, { timeoutMs: Infinity, truncates: true })
   if (failure)
-    throw new RoostError('DIRECTORY_UNWRITABLE', `cannot delete ${path}: ${stderr.split('\n')[0] || `rm ${failure}`}`, {
-      hint: 'unmount what is mounted there, or delete it as root, and repeat this command',
-    })
+    throw new RoostError(
+      'DIRECTORY_UNWRITABLE',
+      `cannot delete ${paths[0]}: ${stderr.split('\n')[0] || `rm ${failure}`}`,
+      {
+        hint: 'unmount what is mounted there, or delete it as root, and repeat this command',
+      },
+    )
 }
