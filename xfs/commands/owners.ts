@@ -3,7 +3,9 @@ import { loadMemberNames, resolveMemberId, RoostError } from '../../overlay/inde
 import { runConcurrently } from '../protocol/index.ts'
 import type { FileEntry } from '../service/index.ts'
 import { expand } from './expand.ts'
+import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
+import type { GridPath } from './grid-path.ts'
 import { ProgressLine } from '../../lib/terminal/index.ts'
 import { walkTree } from './tree.ts'
 
@@ -45,13 +47,34 @@ export async function changeOwner(
 }
 
 /** Implements `roost fs chgrp`. An empty name removes the group. */
-export function changeGroup(
+export async function changeGroup(
   context: CommandContext,
   name: string,
   paths: readonly string[],
   options: RightsOptions = {},
 ): Promise<void> {
-  return changePermissions(context, paths, () => ({ group: name }), options)
+  let limitedCount = 0
+  const completeAcls = async (grid: GridFiles, { volume, path }: GridPath, entry: FileEntry): Promise<void> => {
+    const lists = [
+      { mode: entry.mode, members: entry.members, isDefault: false },
+      { ...entry.defaults, isDefault: true },
+    ].filter(({ members = {} }) => Object.keys(members).length > 0 && members['group'] === undefined)
+    if (name === '' || lists.length === 0) return
+    // An ACL that was set without a group has no entry for one. Its members keep what they had as others.
+    const changes = lists.flatMap(({ mode = 0, isDefault }) => [
+      { of: 'group' as const, isDefault, rights: mode & 7 },
+      { of: 'mask' as const, isDefault, rights: (mode >> 3) & 7 },
+    ])
+    await grid.change(volume, { type: 'set-access', path, changes })
+    if (lists.some(({ mode = 0 }) => (mode & 7) === 0 || (mode & 7 & ~(mode >> 3)) !== 0)) limitedCount++
+  }
+  await changePermissions(context, paths, () => ({ group: name }), options, completeAcls)
+  if (limitedCount > 0)
+    context.output.progress(
+      `an ACL restricts group ${name} on ${countText(limitedCount, 'entry', 'entries')}; ` +
+        'give it rights with `roost fs acl PATH group::rx`',
+      'warning',
+    )
 }
 
 /** Implements `roost fs group`: lists groups, lists a group's members, or adds (`NAME`) and removes (`-NAME`) members. */
@@ -82,6 +105,7 @@ async function changePermissions(
   paths: readonly string[],
   rightsOf: (entry: FileEntry) => Rights,
   { recursive }: RightsOptions,
+  afterChange?: (grid: GridFiles, location: GridPath, entry: FileEntry) => Promise<void>,
 ): Promise<void> {
   const grid = new GridFiles(context)
   using line = new ProgressLine(context.output)
@@ -90,7 +114,8 @@ async function changePermissions(
     for (const named of await expand(grid, paths))
       for await (const { location, entry } of walkTree(grid, named, await grid.lookup(named))) {
         const change = async (): Promise<void> => {
-          await grid.change(location.volume, { type: 'set', path: location.path, ...rightsOf(entry) })
+          const changed = await grid.change(location.volume, { type: 'set', path: location.path, ...rightsOf(entry) })
+          await afterChange?.(grid, location, changed!)
           changedCount++
           line.update(() => `${changedCount} changed so far`)
         }

@@ -212,6 +212,36 @@ test('sync says how many stricter modes it has kept, and widens them with -a', a
   expect(await entryOf('w', '/closed/f')).toMatchObject({ mode: 0o664 })
 })
 
+test('chgrp gives the group the rights of others in an ACL that has no entry for it, and keeps the mask', async () => {
+  const aclOf = async (path: string): Promise<string[]> => (await fs(`acl x:/${path}`)).files[0].entries
+  await fs(`group x lab ${ANN}`)
+  for (const name of ['open', 'masked', 'barred']) await fs(`mkdir x:/${name}`)
+  await fs(`acl x:/open user:${ANN}:rwx default:user:${ANN}:rwx`)
+  await fs(`acl x:/masked user:${ANN}:rwx mask::r`)
+  await fs(`acl x:/barred user:${ANN}:rwx group::-`)
+  const { stderr } = await machine.run('fs', 'chgrp', 'lab', 'x:/open', 'x:/masked', 'x:/barred')
+  expect(stderr).toContain('an ACL restricts group lab on 1 entry')
+  expect(await aclOf('open')).toEqual(expect.arrayContaining(['group::r-x', 'mask::rwx', 'default:group::r-x']))
+  expect(await aclOf('masked')).toContain('mask::r--')
+  expect(await aclOf('barred')).toContain('group::---')
+})
+
+test.each([
+  ['file', 'echo new >d', ''],
+  ['link', 'ln -s elsewhere d', ''],
+  ['named', 'echo new >d', '/d'],
+])('undelete restores a directory that sync has replaced, and keeps its successor: %s', async (top, replace, below) => {
+  sh(`mkdir -p ${top}/d/e; echo old >${top}/d/e/f`)
+  await fs(`sync ${top} x:/`)
+  sh(`cd ${top}; rm -r d; ${replace}`)
+  await fs(`sync --delete ${top} x:/`)
+  expect(await fs(`undelete x:/${top}${below}`)).toMatchObject({
+    restoredCount: 3,
+    movedAside: [{ path: `/${top}/d`, to: `/${top}/d.replaced` }],
+  })
+  expect((await machine.run('fs', 'cat', `x:/${top}/d/e/f`)).stdout).toBe('old\n')
+})
+
 test('a default ACL does not make files executable', async () => {
   sh('echo x >plain; chmod 644 plain')
   await fs('mkdir w:/inherits')

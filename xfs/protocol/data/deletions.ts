@@ -74,6 +74,6 @@ function directoryStarts(run: readonly TrashEntry[], all: readonly TrashEntry[])
   return starts
 }
 
-function ancestorsOf(path: string): string[] {
+export function ancestorsOf(path: string): string[] {
   return Array.from(path.matchAll(/\//g), ({ index }) => path.slice(0, index))
 }

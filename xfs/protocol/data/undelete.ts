@@ -8,7 +8,7 @@ import {
   type TrashEntry,
 } from '../catalog/index.ts'
 import { runConcurrently } from '../concurrency/index.ts'
-import { latestDeletion, PAUSE_MS, withoutJournals } from './deletions.ts'
+import { ancestorsOf, latestDeletion, PAUSE_MS, withoutJournals } from './deletions.ts'
 import { journalSuffixesOf } from './sqlite-journals.ts'
 import { findEntry, isOlder, journalOf, moveLaterJournals, type RestoredFile } from './undeleted-journals.ts'
 import type { VolumeSession } from './volume-session.ts'
@@ -109,9 +109,12 @@ export async function undelete(volume: Session, request: UndeleteRequest): Promi
   const open = chosen.filter(({ isClosed }) => !isClosed)
   const paths = new Set(chosen.map(({ path }) => path))
   const isJournal = ({ database }: TrashEntry): boolean => database !== undefined && paths.has(database)
+  // A directory's contents can return only after the file or link in its place has been moved aside.
+  const displaces = (entry: TrashEntry): boolean => isTree && isReplacedDirectory(entry)
+  await restore({ ...restoration, target: { ...target, movesAside: request.to === undefined } }, open.filter(displaces))
   const files = await restore(
     restoration,
-    open.filter((entry) => !isJournal(entry)),
+    open.filter((entry) => !isJournal(entry) && !displaces(entry)),
   )
   // A database that was merely missing has had no successor, so the journals at its path are its own.
   const isLatest = ({ path, id }: TrashEntry): boolean => isTree || entries.find((one) => one.path === path)?.id === id
@@ -210,7 +213,20 @@ function choose(entries: readonly TrashEntry[], request: UndeleteRequest): { cho
     .filter(({ type, currentType }) => type !== 'directory' || currentType !== 'directory')
     .filter(({ reason, currentType }) => includesOverwritten || (reason === 'removed' && currentType === undefined))
     .sort((one, other) => other.id - one.id)
-  return { chosen: sinceMs === undefined ? latestDeletion(wanted, entries) : withoutJournals(wanted), isTree: true }
+  const chosen = sinceMs === undefined ? latestDeletion(wanted, entries) : withoutJournals(wanted)
+  return { chosen: [...replacedAncestors(chosen, entries), ...chosen], isTree: true }
+}
+
+/** Returns the newest version of each replaced directory that the chosen entries need and do not include. */
+function replacedAncestors(chosen: readonly TrashEntry[], entries: readonly TrashEntry[]): TrashEntry[] {
+  const needed = new Set(chosen.flatMap(({ path }) => ancestorsOf(path)))
+  for (const { path } of chosen) needed.delete(path)
+  const replaced = entries.filter((entry) => isReplacedDirectory(entry) && needed.has(entry.path))
+  return replaced.filter(({ path }, at) => path !== replaced[at - 1]?.path)
+}
+
+function isReplacedDirectory({ type, currentType }: TrashEntry): boolean {
+  return type === 'directory' && currentType !== undefined && currentType !== 'directory'
 }
 
 /** Yields directories before their contents, and the hard links of a file together if they fit in one batch. */
