@@ -35,6 +35,9 @@ export async function reportStart(
   const boot = await describeBoot(dataDir, host.env)
   const maySleep = availability?.kind === 'sometimes' && !wasRunning
   const warnings = [
+    ...(status.grid.isRevoked
+      ? [`this machine is no longer in the grid ${status.grid.name}; see \`roost doctor\``]
+      : []),
     ...(status.isClient && hasJoined ? await checkGateway(fetch) : []),
     ...findSetupProblems(dataDir, host.env, { maySleep }).map((problem) => `${problem}; ${SETUP_HINT}`),
     ...(lending?.warnings ?? []),
@@ -62,7 +65,8 @@ export async function reportStart(
   output.line(`log      ${status.dataDir}/${LOG_NAME}`)
   output.line(`boot     ${bootText(boot)}`)
   if (availability) output.line(`online   ${describeAvailability(availability)}`)
-  if (lending) {
+  if (lending && status.grid.isRevoked) output.line('lends    nothing')
+  else if (lending) {
     output.line(`lends    ${describeOffer(lending)}`)
     output.line('         change it with `roost node offer`; take the machine back with `roost node pause`')
   }

@@ -13,6 +13,9 @@ import type { Session } from '../session.ts'
 /** The length of a displayed id: the prefix that all ids share, and six more characters. */
 const ID_CHARS = 14
 const TICKET_ID_CHARS = 16
+/** Fleet requests are signed with the session's key. A new admin key gives it no rights, because it may have leaked. */
+const GRANT_NOTE =
+  "to manage the fleet from here, run `roost vo sessions grant THIS-MACHINE`, unless this session's key has leaked"
 
 /** `roost vo members`: lists people, then the machines that belong to no member. */
 export async function members(session: Session): Promise<void> {
@@ -136,11 +139,13 @@ export async function recover(session: Session, [file = '']: readonly string[]):
   const admin = await send<Member>(session, 'POST', '/vo/recover', { text: await readSecretFile(file) })
   finish(session, admin, `${admin.name} is now an admin`)
   session.output.progress('remove lost keys and machines with `roost vo revoke`')
+  session.output.progress(GRANT_NOTE)
 }
 
 export async function rotate(session: Session): Promise<void> {
   const reply = await send<{ file: string }>(session, 'POST', '/vo/rotate')
   finish(session, reply, `your admin key is now ${reply.file}`)
+  session.output.progress(GRANT_NOTE)
 }
 
 export async function dissolve(session: Session, [grid]: readonly string[]): Promise<void> {

@@ -37,7 +37,7 @@ test('only admins administer, the last one stays, and doctor asks for a second o
   await expect(n1.text('vo revoke user-n1')).rejects.toThrow('last admin')
   await expect(n1.text('vo revoke nobody')).rejects.toThrow('MEMBER_NOT_FOUND')
   expect((await check(n1, 'admins')).state).toBe('warning')
-  await n1.text('vo rotate')
+  expect(await n1.run('vo', 'rotate')).toMatchObject({ status: 0, stderr: expect.stringContaining('sessions grant') })
   await n1.text('vo role user-n2 admin')
   expect((await check(n1, 'admins')).state).toBe('ok')
   await n1.text('vo role user-n2 member')
@@ -98,6 +98,10 @@ test("a revocation drains and then ends the member's jobs, and reaches a node th
   )
   await expect.poll(async () => (await check(n3, 'membership'))?.detail).toContain('revoked')
   expect(await n3.text('status')).toContain('member   no longer')
+  expect(await n3.run('up', '--detach')).toMatchObject({
+    stdout: expect.stringContaining('lends    nothing'),
+    stderr: expect.stringContaining('no longer in the grid lab'),
+  })
   await expect(submit({ run: 'true' })).rejects.toThrow('CREDENTIAL_REVOKED')
   await n2.waitForJob(waiting, 'cancelled')
   await n2.waitForJob(running, 'running')
