@@ -27,8 +27,8 @@ const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|U
 
 /**
  * Parses an availability trace, and returns each node's sessions in time order. Time 0 is `offsetMs` after the earliest
- * start. Throws `USAGE` with file and line for an invalid time, a session that ends before it starts, or overlapping
- * sessions of one node.
+ * start. Adjoining sessions are merged. Throws `USAGE` with file and line for an invalid time, a session that ends
+ * before it starts, or overlapping sessions of one node.
  */
 export function readTrace(text: string, file: string, offsetMs = 0, warn?: (text: string) => void): Session[][] {
   const entries = /\.avt$/i.test(file) ? avtEntries(text, file) : tableEntries(text, file, warn)
@@ -58,7 +58,10 @@ export function readTrace(text: string, file: string, offsetMs = 0, warn?: (text
         throw malformed(file, line, `this session of ${node} overlaps the one on line ${before.line}`)
       if (startMs - zeroMs > TRACE_MS_MAX)
         throw malformed(file, line, 'this session starts over 100 years after the first')
-      if (endMs > zeroMs) shifted.push({ startMs: Math.max(0, startMs - zeroMs), endMs: endMs - zeroMs })
+      if (endMs <= zeroMs) continue
+      // A poller writes a row per interval, so a node whose rows adjoin was never down.
+      const continued = before?.endMs === startMs ? shifted.pop() : undefined
+      shifted.push({ startMs: continued?.startMs ?? Math.max(0, startMs - zeroMs), endMs: endMs - zeroMs })
     }
     return shifted
   })

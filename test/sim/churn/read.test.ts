@@ -33,6 +33,17 @@ describe('a trace', () => {
     ])
   })
 
+  test('merges adjoining sessions, also across the chosen start', () => {
+    const text = 'node,start,end\na,10,20\na,0,10\na,20,30\na,31,40\na,40,\n'
+    for (const offsetMs of [0, 10_000, 15_000])
+      expect(readTrace(text, 't.csv', offsetMs)).toEqual([
+        [
+          { startMs: 0, endMs: 30_000 - offsetMs },
+          { startMs: 31_000 - offsetMs, endMs: Infinity },
+        ],
+      ])
+  })
+
   test.each([
     ['a missing column', 'node,start_s\na,0\n', 1, 'no column "end_s"'],
     ['an invalid time', 'node,start_s,end_s\na,0,1\nb,soon,2\n', 3, '"soon" is not a time'],
