@@ -30,9 +30,9 @@ export function meanInterval(values: readonly number[]): MeanInterval {
   return { n, mean: centre, sd, low: centre - error, high: centre + error }
 }
 
-/** Returns the half-width of an interval, or 0 if there is none. */
-export function marginOf({ mean: centre, high }: MeanInterval): number {
-  return (high ?? centre) - centre
+/** Returns the half-width of an interval before any clipping, or 0 if there is none. */
+export function marginOf({ n, sd }: MeanInterval): number {
+  return sd === null ? 0 : (criticalT(n - 1) * sd) / Math.sqrt(n)
 }
 
 /** Returns the two-sided 95% critical value of Student's t distribution, by bisection. */

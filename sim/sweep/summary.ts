@@ -1,6 +1,6 @@
 import { type MeanInterval, meanInterval } from '../metrics/index.ts'
 import { replayLine } from '../play.ts'
-import { csvOf, labelOf } from '../report/index.ts'
+import { csvOf, declaredLabel, labelOf } from '../report/index.ts'
 import { plainValue } from '../share.ts'
 import type { Outcome, Result, Run } from './outcome.ts'
 import type { Point, Sweep } from './plan.ts'
@@ -47,12 +47,27 @@ export function summarise(sweep: Sweep, runs: readonly Run[], outcomes: Readonly
     const numbers = [...results.values()]
       .flatMap((result) => Object.entries(result.values))
       .filter(([, value]) => typeof value === 'number')
-    const metrics = [...Map.groupBy(numbers, ([path]) => path)].map(
-      ([path, pairs]) => [path, meanInterval(pairs.map(([, value]) => Number(value)))] as const,
-    )
+    const metrics = [...Map.groupBy(numbers, ([path]) => path)].map(([path, pairs]) => {
+      const sample = pairs.map(([, value]) => Number(value))
+      return [path, clippedInterval(sample, rangeOf(path, sweep))] as const
+    })
     return { values, results, metrics: Object.fromEntries(metrics) }
   })
   return { ...sweep, points, failures, paths: [...new Set(points.flatMap(({ metrics }) => Object.keys(metrics)))] }
+}
+
+/** Returns the values that a result can take. No built-in result is negative, but a custom scenario's may be. */
+function rangeOf(path: string, { scenario }: Sweep): readonly [min: number, max: number] {
+  if (labelOf(path, scenario.report)[1] === 'share') return [0, 1]
+  return [declaredLabel(path) ? 0 : -Infinity, Infinity]
+}
+
+/** Returns the mean's interval, clipped to a range unless a value itself lies outside it. */
+function clippedInterval(values: readonly number[], [min, max]: readonly [number, number]): MeanInterval {
+  const interval = meanInterval(values)
+  const { low, high } = interval
+  if (low === null || high === null || values.some((value) => value < min || value > max)) return interval
+  return { ...interval, low: Math.max(min, low), high: Math.min(max, high) }
 }
 
 /** Returns one row for each point and metric. */

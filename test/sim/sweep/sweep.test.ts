@@ -59,9 +59,19 @@ test('findings name consistent differences and ignore noise', () => {
     'With churn 5%, increasing the grid size from 10 to 20 changed no headline result significantly; more seeds may reveal a difference.',
   ])
   expect(meansCsv(summary)).toMatch(
-    /^0\.05,10,selection\.findMs\.p50,Median query latency,ms,3,230,100(\.0+\d)?,-18\.41\d+,478\.41\d+$/m,
+    /^0\.05,10,selection\.findMs\.p50,Median query latency,ms,3,230,100(\.0+\d)?,0,478\.41\d+$/m,
   )
   expect(pageOf(outline)).toContain('Churn (% per cycle)')
+})
+
+test('intervals stay within the values that a result can take', () => {
+  const summary = summaryOf([], [1, 2, 3], ({ seed }) => {
+    const value = [0.1, 0.4, 0.8][seed - 1]!
+    return { 'selection.satisfied': value, 'own.offsetMs': value }
+  })
+  expect(meansCsv(summary)).toMatch(/^selection\.satisfied,.*,0,1$/m)
+  expect(meansCsv(summary)).toMatch(/^own\.offsetMs,.*,-0\.439\d+,1\.305\d+$/m)
+  expect(outlineOf(summary).headlines.rows[0]).toEqual(['Satisfied queries (%)', '43.3 ± 87.2'])
 })
 
 test('failed runs and missing values are counted, and not averaged as 0', () => {
