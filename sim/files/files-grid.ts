@@ -122,12 +122,24 @@ export class FilesGrid {
     return [...this.machines.values()].filter(({ disk }) => disk.hasAcknowledged(name)).length
   }
 
+  #catalogReplicas(): readonly PeerId[] {
+    const group = this.daemons.flatMap(({ volumes }) => volumes.localReplicas()).find(({ role }) => role === 'leader')
+    return replicasOf(group?.configuration)
+  }
+
+  /** Reports whether a machine has a replica of the catalog or of an object. */
+  hasReplica(id: PeerId): boolean {
+    const catalog = this.catalog!
+    for (const { extent } of catalog.maps.extentsFrom(''))
+      if (extent.stores.some((store) => catalog.peerOf(store) === id)) return true
+    return this.#catalogReplicas().includes(id)
+  }
+
   /** Describes a catalog or object with too few intact replicas, if any. Replicas on draining machines do not count. */
   get underReplicated(): string | undefined {
     const { catalog } = this
     if (!catalog?.volume) return 'there is no volume'
-    const group = this.daemons.flatMap(({ volumes }) => volumes.localReplicas()).find(({ role }) => role === 'leader')
-    const replicas = replicasOf(group?.configuration)
+    const replicas = this.#catalogReplicas()
     const liveCount = replicas.filter((peer) => this.#simulation.isUp(peer)).length
     if (liveCount !== Math.min(CATALOG_REPLICAS_COUNT, this.machines.size) || liveCount !== replicas.length)
       return `the catalog has ${liveCount} live replicas`

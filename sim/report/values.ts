@@ -5,6 +5,15 @@ import type { ReportStyle, Values } from './style.ts'
 /** The field of a section that holds its per-cycle series. */
 export const SERIES = 'series'
 const HEADLINE_COUNT_MAX = 9
+/** Pairs results with the one that is 0 if there was nothing to measure. */
+const SAMPLE_SIZES: readonly (readonly [results: RegExp, size: string])[] = [
+  [/^selection\.(contacts|roundTrips|findMs)/, 'selection.queries'],
+  [/^replica\.takeoverMs\./, 'replica.takeovers'],
+  [/^replica\.operationMs\./, 'replica.answered'],
+  [/^jobs\.(waitMs|slowdown|fairness|utilisation|makespanMs)/, 'jobs.ran'],
+  [/^survival\.delay\./, 'survival.completed'],
+  [/^files\.replacedMs$/, 'files.replacedMs'],
+]
 
 /** Lists a run's scalar results by path. Lists and series are omitted. */
 export function valuesOf(sections: Sections): Values {
@@ -21,11 +30,10 @@ export function valuesOf(sections: Sections): Values {
   return values
 }
 
-/** Reports whether a released JSON field holds -1 or 0 in place of a value. Averaging those would bias a sweep. */
+/** Reports whether a released JSON field holds -1, 0 or 1 in place of a value. Averaging those would bias a sweep. */
 function isPlaceholder(path: string, values: Values): boolean {
   if (path.startsWith('overlay.')) return values[path] === -1
-  if (path.startsWith('replica.takeoverMs.')) return values['replica.takeovers'] === 0
-  return /^selection\.(contacts|roundTrips|findMs)/.test(path) && values['selection.queries'] === 0
+  return SAMPLE_SIZES.some(([pattern, size]) => pattern.test(path) && values[size] === 0)
 }
 
 /** Returns the sections of these paths, most important first. Peer sampling is background to the other protocols. */

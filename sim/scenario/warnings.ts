@@ -60,6 +60,8 @@ export function resultWarnings(sections: Sections, { faults, cycles = Infinity }
       'No job completed, so scheduling was not measured. Check that the --workload fits the machines.',
     (files ?? replica)?.['answered'] === 0 &&
       'No operation was answered, so consistency was not tested. Use more --cycles.',
+    files?.['replacedMs'] === 0 &&
+      'The lost machine had only surplus replicas, so its repair was not measured. Use another --seed.',
     replica?.['takeovers'] === 0 && 'No leader was replaced, so failover was not measured. Use more --cycles.',
     Number(partition?.['healCycle'] ?? swizzle?.['healedCycle']) > cycles &&
       'The run ended before the network healed. Use more --cycles.',

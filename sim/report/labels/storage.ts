@@ -69,9 +69,12 @@ export const STORAGE_SECTIONS: Readonly<Record<string, SectionStyle>> = {
       secondRequests: ['Hedged reads', 'count'],
     },
     headlines: ['files.answered', 'files.repairedMs', 'files.replacedMs'],
-    findings: () => [
+    findings: (values) => [
       'Of {files.operations} operations, {files.answered} were answered; all histories were linearizable, and no acknowledged write was lost.',
-      'Repair took {files.repairedMs} once all machines were back, and {files.replacedMs} after one was lost for good, including its grace period.',
+      values['files.repairedMs'] === 0
+        ? 'No replica was missing once all machines were back.'
+        : 'Repair took {files.repairedMs} once all machines were back.',
+      'After a machine was lost for good, repair took {files.replacedMs}, including its grace period.',
     ],
     charts: [
       {

@@ -135,7 +135,10 @@ class FilesRun {
     await this.#drain()
     const taken = await simulation.runTask(() => forgeFormer(this.#grid.daemons), REPLACE_MS)
     simulation.require('stores reject unauthorised writes', taken === undefined, taken ?? '')
-    const [gone, another] = sample(this.#grid.ids, 2, rng)
+    const drawn = sample(this.#grid.ids, 2, rng)
+    // Losing an empty machine, such as the one just drained, would leave nothing to repair.
+    const gone = [...drawn, ...this.#grid.ids].find((id) => this.#grid.hasReplica(id))
+    const another = drawn.find((id) => id !== gone)
     this.#grid.crash(gone!)
     progress('one machine is permanently lost')
     const replacedMs = await this.#restore(REPLACE_MS)
