@@ -2,25 +2,26 @@ import type { Finding, SectionStyle } from '../style.ts'
 
 const RECOVERY_LABELS = {
   connectedCycle: ['Cycle in which the grid was connected', 'count'],
-  foundCycle: ['Cycle from which recall was at least 99%', 'count'],
+  foundCycle: ['Cycle from which all queries succeeded', 'count'],
+  queriesCount: ['Queries that tested recovery', 'count'],
 } as const
 
 /** Describes a section about recovery from the fault that the sentence `fault` reports. */
 function recovery(section: string, fault: string, style: SectionStyle): SectionStyle {
-  const findings: readonly Finding[] = [
-    fault,
-    [
-      `The grid was connected in cycle {${section}.connectedCycle}, and queries found at least 99% of the settled matches from cycle {${section}.foundCycle} on.`,
-      `The grid was connected in cycle {${section}.connectedCycle}, but queries had not reached 99% recall when the run ended.`,
-      `Queries found at least 99% of the settled matches from cycle {${section}.foundCycle} on.`,
-      'Queries had not reached 99% recall when the run ended.',
-    ],
+  const connected = `The grid was connected in cycle {${section}.connectedCycle}`
+  const found = `found as many machines as they wanted, or 99% of the matches, from cycle {${section}.foundCycle} on.`
+  const measured: Finding = [
+    `${connected}, and queries ${found}`,
+    `${connected}, but the last queries still missed matches.`,
+    `Queries ${found}`,
+    'The last queries still missed matches.',
   ]
+  const unmeasured: Finding = [`${connected}, but no query tested its recovery.`, 'No query tested recovery.']
   return {
     ...style,
     labels: { ...style.labels, ...RECOVERY_LABELS },
     headlines: [`${section}.connectedCycle`, `${section}.foundCycle`],
-    findings: (values) => (values['selection.satisfied'] === null ? [fault] : findings),
+    findings: (values) => [fault, values[`${section}.queriesCount`] === 0 ? unmeasured : measured],
   }
 }
 

@@ -33,6 +33,9 @@ export interface Outcome {
   readonly liveRightCount: number
   readonly settledCount: number
   readonly settledRightCount: number
+  /** The settled matches, plus those that were up when the run began, such as a flash crowd. */
+  readonly expectedCount: number
+  readonly expectedRightCount: number
 }
 
 /**
@@ -51,6 +54,8 @@ export class QueryRunner {
   /** For each running query, a check that its node is still up. A crashed node's query never settles. */
   readonly #open = new Set<() => boolean>()
   #failure: RoostError | undefined
+  /** The start of the first cycle. */
+  #beganMs = -Infinity
 
   constructor(context: ScenarioContext, grid: QueryGrid) {
     this.#context = context
@@ -64,6 +69,7 @@ export class QueryRunner {
     const { queries = [] } = this.#context.settings
     const all = shuffle([...queries], this.#context.simulation.rng)
     return (cycle) => {
+      if (cycle === 1) this.#beganMs = this.#context.simulation.nowMs
       const [first, end] = [cycle - 1, cycle].map((bound) => Math.round((bound * all.length) / cycles))
       for (const query of all.slice(first, end)) this.ask(query, cycle)
     }
@@ -153,12 +159,17 @@ export class QueryRunner {
       else right.add(index)
     }
     let [liveCount, liveRightCount, settledCount, settledRightCount] = [0, 0, 0, 0]
+    let [expectedCount, expectedRightCount] = [0, 0]
     for (const index of this.#matching(query)) {
       // Attackers can hide, so they do not count towards recall.
       if (!grid.isUp(index) || grid.isAttacker(index)) continue
       liveCount++
       if (right.has(index)) liveRightCount++
-      if (grid.sinceMs(index) > startedMs - SETTLED_MS) continue
+      const isSettled = grid.sinceMs(index) <= startedMs - SETTLED_MS
+      if (!isSettled && grid.sinceMs(index) > this.#beganMs) continue
+      expectedCount++
+      if (right.has(index)) expectedRightCount++
+      if (!isSettled) continue
       settledCount++
       if (right.has(index)) settledRightCount++
     }
@@ -175,6 +186,8 @@ export class QueryRunner {
       liveRightCount,
       settledCount,
       settledRightCount,
+      expectedCount,
+      expectedRightCount,
     }
   }
 

@@ -1,5 +1,5 @@
 import { DiscoveryRun, RECOVERY_CYCLES } from './discovery-run.ts'
-import { recoveryCycles } from './partition.ts'
+import { measureRecovery } from './recovery.ts'
 import type { Scenario } from '../scenario.ts'
 import { SELECTION_SETTINGS, startDiscovery } from './selection.ts'
 
@@ -23,7 +23,7 @@ export const flashCrowd: Scenario = {
     })
     if (run instanceof DiscoveryRun && settings.cycles! >= RECOVERY_CYCLES) run.requireConnected()
     return {
-      'flash-crowd': { firstCount, crowdCount: nodesCount - firstCount, ...recoveryCycles(run, 1) },
+      'flash-crowd': { firstCount, crowdCount: nodesCount - firstCount, ...measureRecovery(context, run, 1) },
       ...run.sections,
     }
   },

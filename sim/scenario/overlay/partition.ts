@@ -1,6 +1,6 @@
 import { shuffle } from '../../../overlay/env/index.ts'
 import { DiscoveryRun, RECOVERY_CYCLES } from './discovery-run.ts'
-import type { QueryRun } from './query-run.ts'
+import { measureRecovery } from './recovery.ts'
 import type { Scenario } from '../scenario.ts'
 import { SELECTION_SETTINGS, startDiscovery } from './selection.ts'
 
@@ -30,28 +30,8 @@ export const partition: Scenario = {
     })
     if (run instanceof DiscoveryRun && settings.cycles! >= healCycle + RECOVERY_CYCLES) run.requireConnected()
     return {
-      partition: { splitCycle, healCycle, ...recoveryCycles(run, healCycle) },
+      partition: { splitCycle, healCycle, ...measureRecovery(context, run, healCycle) },
       ...run.sections,
     }
   },
 }
-
-/** Returns the first cycles, from `fromCycle` on, in which the views are connected and queries reach 99% recall. */
-export function recoveryCycles(
-  run: QueryRun,
-  fromCycle: number,
-): { readonly connectedCycle: number | null; readonly foundCycle: number | null } {
-  const found = run.queries.outcomes
-    .filter(({ cycle, settledCount }) => cycle >= fromCycle && settledCount > 0)
-    .toSorted((one, other) => one.cycle - other.cycle)
-  const lastIncomplete = found.findLast(
-    ({ settledCount, settledRightCount }) => settledRightCount < FOUND_SHARE * settledCount,
-  )
-  const foundCycle = lastIncomplete === undefined ? fromCycle : lastIncomplete.cycle + 1
-  const views = run instanceof DiscoveryRun ? run.sampling.series : undefined
-  return {
-    connectedCycle: views?.firstCycle('components', (count) => count === 1, fromCycle) ?? null,
-    foundCycle: found.length === 0 || foundCycle > found.at(-1)!.cycle ? null : foundCycle,
-  }
-}
-const FOUND_SHARE = 0.99

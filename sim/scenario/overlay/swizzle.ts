@@ -1,6 +1,6 @@
 import { shuffle } from '../../../overlay/env/index.ts'
 import { DiscoveryRun, RECOVERY_CYCLES } from './discovery-run.ts'
-import { recoveryCycles } from './partition.ts'
+import { measureRecovery } from './recovery.ts'
 import type { Scenario } from '../scenario.ts'
 import { SELECTION_SETTINGS, startDiscovery } from './selection.ts'
 
@@ -38,7 +38,7 @@ export const swizzle: Scenario = {
     const healedCycle = 2 * phaseCycles
     if (run instanceof DiscoveryRun && settings.cycles! >= healedCycle + RECOVERY_CYCLES) run.requireConnected()
     return {
-      swizzle: { stoppedCount: stopping.length, healedCycle, ...recoveryCycles(run, healedCycle) },
+      swizzle: { stoppedCount: stopping.length, healedCycle, ...measureRecovery(context, run, healedCycle) },
       ...run.sections,
     }
   },

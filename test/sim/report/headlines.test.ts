@@ -1,5 +1,5 @@
 // @module-tag slow
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { outlineOf, textOf, valuesOf, type Values } from '../../../sim/report/index.ts'
 import { SECTIONS } from '../../../sim/report/labels/lookup.ts'
 import { SCENARIOS } from '../../../sim/scenario/index.ts'
@@ -140,6 +140,52 @@ test('every headline measure has a run in which it comes out bad', () => {
   const tested = new Set(PAIRS.flatMap(([, , , { rise = [], fall = [] }]) => [...rise, ...fall]))
   const headlines = [...SECTIONS.values()].flatMap((style) => style.headlines ?? [])
   expect(headlines.filter((path) => !tested.has(path) && !TESTED_ELSEWHERE.test(path))).toEqual([])
+})
+
+describe.each(['partition', 'swizzle', 'flash-crowd'])('the recovery cycle of %s', (name) => {
+  const run = async (options: SimulateOptions) => {
+    const report = await simulate(name, { nodes: 20, cycles: 16, share: 0.5, seed: 1, ...options })
+    const { recall } = report.sections['selection']!['series'] as { recall: (number | null)[] }
+    const text = textOf(outlineOf(report, SCENARIOS.get(name)!)).replaceAll(/\s+/g, ' ')
+    return { recall, text, foundCycle: report.sections[name]!['foundCycle'] as number | null }
+  }
+
+  test('is followed only by full recall of all live matches', async () => {
+    const { recall, foundCycle } = await run({ queries: 160, protocol: 'roost' })
+    expect(Math.min(...recall.map(Number))).toBeLessThan(1)
+    expect(foundCycle).toBe(recall.findLastIndex((share) => share! < 1) + 2)
+  })
+
+  test('is reached by queries that want one machine', async () => {
+    expect((await run({ queries: 32, want: 1 })).foundCycle).toBeTypeOf('number')
+  })
+
+  test('is a cycle with a query, and comes with a warning after cycles without one', async () => {
+    const { recall, foundCycle, text } = await run({ queries: 2, protocol: 'central' })
+    expect(recall[foundCycle! - 1]).toBe(1)
+    expect(text).toContain('may have recovered unnoticed')
+  })
+})
+
+test('a partition that never heals has no verdict on recovery', async () => {
+  const report = await simulate('partition', { nodes: 8, cycles: 1, queries: 4, share: 0.5 })
+  expect(outlineOf(report, SCENARIOS.get('partition')!).findings).toContain('No query tested recovery.')
+})
+
+test('files loses a machine that has something to repair', async () => {
+  const { sections } = await simulate('files', { seed: 5 })
+  expect(sections['files']!['replacedMs']).toBeGreaterThan(0)
+})
+
+test.each([
+  ['jobs', { ran: 0, waitMs: { mean: 0, p99: 0 }, slowdown: { mean: 0 }, utilisation: 0, fairness: 1 }],
+  ['survival', { completed: 0, delay: { p99: 0 } }],
+  ['replica', { answered: 0, takeovers: 0, operationMs: { p50: 0, p99: 0 }, takeoverMs: { p50: 0 } }],
+  ['files', { replacedMs: 0 }],
+])('%s has no headline figure for an empty sample', (name, section) => {
+  const values = valuesOf({ [name]: section })
+  const figures = SECTIONS.get(name)!.headlines!.flatMap((path) => (path in values ? [values[path]] : []))
+  expect(new Set(figures)).toEqual(new Set([null]))
 })
 
 test('a report lists the help that its grid got', async () => {
