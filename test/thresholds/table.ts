@@ -31,7 +31,7 @@ export const THRESHOLDS: readonly Threshold[] = [
   ['aem/commands/interactive/session.ts INPUT_BYTES_MAX', 'total', 'stdin'],
 
   // Folders
-  ['aem/data/store/chunk-files.ts CHECKSUM_BYTES_MIN', 'each', 'folder'],
+  ['aem/data/store/chunk-files.ts LARGE_BYTES_MIN', 'each', 'folder'],
   ['aem/data/folders/chunking.ts UNCUT_BYTES_MAX', 'each', 'folder', 'results', 'inputs'],
   ['aem/data/folders/chunking.ts CHUNK_BYTES', 'each', 'folder', 'results'],
   ['aem/data/folders/transfer.ts UNASKED_CHUNKS_BYTES_MAX', 'total', 'folder'],

@@ -30,6 +30,7 @@ function groupWithSlowSpare(
     sinceMs: 0,
     attributes: { Zone: zones[id] },
   }))
+  const home = { id: 'home', state: 'alive', sinceMs: 0, attributes: {} }
   const configuration = { voters: ['home', 'a', 'b'].map((peer) => ({ peer })), learners: [] as string[] }
   const head = { mandate: { holders: ['home', 'a', 'b'] } }
   const changes: string[] = []
@@ -45,7 +46,7 @@ function groupWithSlowSpare(
   const host = {
     self: 'home',
     runtime,
-    nodes: { list: () => all, get: (id: string) => all.find((node) => node.id === id) },
+    nodes: { list: () => all, get: (id: string) => [home, ...all].find((node) => node.id === id) },
     groups: { list: () => [{ kind: LOG_GROUP_KIND, name: 'job-log', role: 'leader', configuration }] },
     log: { info: () => {} },
   }
