@@ -359,6 +359,11 @@ export class UnitDirectory {
     return lstatSync(this.#file(this.readExit() ? 'exit' : 'verdict'), { throwIfNoEntry: false })?.mtimeMs
   }
 
+  /** When the unit's shim last received TERM, in Unix time. The shell shim may record it only when the unit ends. */
+  get interruptedAtMs(): number | undefined {
+    return lstatSync(this.#file('interrupted'), { throwIfNoEntry: false })?.mtimeMs
+  }
+
   /** The default path of the unit's socket, which need not be recorded. */
   get socket(): string {
     return this.#file('socket')

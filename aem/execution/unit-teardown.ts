@@ -4,6 +4,7 @@ import type { Cgroup, OomKills } from './cgroup/index.ts'
 import type { BuildError } from './environments/index.ts'
 import { releaseFolderPath } from './folder-path/index.ts'
 import { warnOfStrayFiles } from './stray-files.ts'
+import { blameInterruption } from './interruption.ts'
 import { explainKernelKill } from './kernel-kills.ts'
 import { destroyTicket } from './kerberos/index.ts'
 import { blameSuspend } from './machine-sleep.ts'
@@ -44,7 +45,7 @@ export class UnitTeardown {
         this.#log.warn({ unit: unit.order.unitId, cause }, 'failed to record the exit status of a vanished unit')
       })
     }
-    exit = blameSuspend(explainKernelKill(exit, unit, this.#oomKills), unit)
+    exit = blameSuspend(explainKernelKill(blameInterruption(exit, unit), unit, this.#oomKills), unit)
     warnOfStrayFiles(unit)
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
     const memoryBytes = unit.memoryLimit?.killedAtBytes

@@ -182,7 +182,8 @@ sub supervise {
     $what eq 'enter' ? push @enter, $file : ($cgroup{$what} = $file);
   }
   $0 = "roost-shim $dir";
-  $SIG{$_} = sub { } for qw(HUP INT TERM);
+  $SIG{$_} = sub { } for qw(HUP INT);
+  $SIG{TERM} = sub { local $!; open my $file, '>', "$dir/interrupted" };
   become_subreaper or fail_setup $dir, 'become a subreaper';
   put "$dir/usage", $account, ACCOUNT_CHARS or fail_setup $dir, "write $dir/usage" if $account;
   mark "$dir/shim" or fail_setup $dir, "write $dir/shim";
@@ -349,5 +350,7 @@ sub supervise {
   for ('timeout', 'unleased') { $how = $_ if -e "$dir/$_" }
   # $ignored is set if there is a wrapper, which reports death by signal N as status 128 + N.
   my $itself = $status & 127 || $ignored ? '' : ' itself';
+  # The shim may outlive this unit.
+  $SIG{TERM} = sub { };
   put "$dir/exit", "$how $code .$itself\n" and waitpid(-1, WNOHANG) == -1 or exit_now;
 }

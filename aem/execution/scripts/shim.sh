@@ -194,8 +194,8 @@ if [ -e "$dir/lease" ]; then
     exit
   fi
 fi
-trap : HUP INT TERM
-[ -e "$dir/host" ] && trap 'true >"$dir/interrupted"' TERM
+trap : HUP INT
+trap 'true >"$dir/interrupted"' TERM
 read -r from rest </proc/uptime
 restore=
 [ "$forwards" ] && env --default-signal=INT,QUIT true 2>/dev/null && restore='env --default-signal=INT,QUIT'

@@ -17,7 +17,7 @@ import { SCRIPTS } from '../scripts/index.ts'
  * - `lease`: when the lease expires, in seconds since boot, and for how many seconds the unit may then stay frozen.
  *   `unleased` means that its expiry ended the unit.
  * - `frozen`: the shim must thaw the unit once its lease is valid and it is not `suspended`. The time limit is paused.
- * - `interrupted`: a batch system sent TERM to the shim.
+ * - `interrupted`: a batch system or init sent TERM to the shim (../interruption.ts). The daemon never does.
  * - `entered`: `roost exec` has started a process in the unit.
  * - `quiet` or `view`: the shim does not report leftover processes (../leftovers.ts).
  * - `usage`: the resource usage (metering/account.ts), written before `exit`.

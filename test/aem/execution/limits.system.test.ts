@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import type { UnitDirectory } from '../../../aem/execution/index.ts'
@@ -24,6 +24,8 @@ describe.each(allCapabilities)('process tracking with $name', ({ capabilities })
     const started = startLauncher({ capabilities })
     expect(await run(started, twoCoreOrder('exit 7'))).toEqual({ kind: 'exited', code: 7 })
     expect(await run(started, twoCoreOrder('kill -9 $$'))).toEqual({ kind: 'signalled', signal: 'KILL' })
+    for (const command of ['kill $$', 'kill 0'])
+      expect(await run(started, twoCoreOrder(command))).toEqual({ kind: 'signalled', signal: 'TERM' })
     expect(await run(started, twoCoreOrder('sleep 30', { limits: { timeMs: 100 } }))).toEqual({ kind: 'timeout' })
   })
 
@@ -77,6 +79,58 @@ describe.each(allCapabilities)('process tracking with $name', ({ capabilities })
     process.kill(directory.shim!.pid, 'SIGKILL')
     expect(await started.exitOf(order.unitId)).toMatchObject({ kind: 'vanished' })
     await until(() => stateOf(Number(readFileSync(file, 'utf8'))) === undefined)
+  })
+
+  describe.each([
+    { does: 'dies', trap: '-', exit: { kind: 'signalled', signal: 'TERM' } },
+    { does: 'saves and exits with 0', trap: '"exit 0"', exit: { kind: 'exited', code: 0 } },
+    { does: 'fails', trap: '"exit 1"', exit: { kind: 'exited', code: 1 } },
+  ])('a unit that $does on TERM', ({ trap, exit }) => {
+    async function begin(): Promise<{ started: Started; unitId: string; directory: UnitDirectory }> {
+      const started = startLauncher({ capabilities })
+      const order = twoCoreOrder(`trap ${trap} TERM; (echo go; exec sleep 300) & wait`)
+      await started.launcher.start(order)
+      await until(() => output(started, order.unitId) !== '')
+      return { started, unitId: order.unitId, directory: directoryOf(started, order.unitId) }
+    }
+
+    test.each([true, false])('vanishes in a shutdown (daemon running: %s)', async (isDaemonRunning) => {
+      const { started, unitId, directory } = await begin()
+      if (!isDaemonRunning) started.launcher.close()
+      for (const pid of [directory.shim!.pid, -directory.group!.pid]) process.kill(pid, 'SIGTERM')
+      const vanished = { kind: 'vanished', reason: expect.stringContaining('shutdown') }
+      if (isDaemonRunning) expect(await started.exitOf(unitId)).toEqual(vanished)
+      await until(() => directory.readExit() !== undefined)
+      const again = startLauncher({ capabilities, root: started.root })
+      expect(await again.launcher.recover()).toMatchObject([{ state: 'exited', exit: vanished }])
+    })
+
+    test('keeps its exit status if the daemon sends the signal', async () => {
+      const { started, unitId } = await begin()
+      await started.launcher.signal(unitId, 'TERM')
+      expect(await started.exitOf(unitId)).toEqual(exit)
+    })
+
+    if (capabilities.forkServer)
+      test('keeps its exit status long after a TERM to its shim alone', async () => {
+        const { started, unitId, directory } = await begin()
+        process.kill(directory.shim!.pid, 'SIGTERM')
+        await until(() => directory.interruptedAtMs !== undefined)
+        const hourAgo = new Date(Date.now() - 3_600_000)
+        utimesSync(join(directory.path, 'interrupted'), hourAgo, hourAgo)
+        await started.launcher.signal(unitId, 'TERM')
+        expect(await started.exitOf(unitId)).toEqual(exit)
+      })
+  })
+
+  test('a unit that exits with a checkpoint in a shutdown keeps that status', async () => {
+    const started = startLauncher({ capabilities })
+    const order = twoCoreOrder('trap "exit 85" TERM; (echo go; exec sleep 300) & wait', { checkpoint: {} })
+    await started.launcher.start(order)
+    await until(() => output(started, order.unitId) !== '')
+    const { shim, group } = directoryOf(started, order.unitId)
+    for (const pid of [shim!.pid, -group!.pid]) process.kill(pid, 'SIGTERM')
+    expect(await started.exitOf(order.unitId)).toEqual({ kind: 'exited', code: 85 })
   })
 
   test('pauses a suspended unit and its time limit', async () => {
