@@ -14,7 +14,7 @@ import {
 } from '../../protocol/index.ts'
 import { findReservation, itemFileOf, itemLabels, listItems, shortId, type ItemList } from '../../client/index.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
-import { withEarlierResults } from '../results/index.ts'
+import { withEarlierResults, withoutChangedResults } from '../results/index.ts'
 import { withContinuation } from './continuation.ts'
 import { modifiedMsOf, planFile } from './file-plans.ts'
 import { runInForeground } from './follow.ts'
@@ -102,7 +102,12 @@ export async function planRerun(
     repeats: { id: past.id, isPartial: elements !== undefined },
   })
   const linked = (await withEarlierResults(context, unlinked)).raw as JobFields
-  const plan = { ...unlinked, raw: startsOver ? linked : withContinuation(context, past, linked, { failed, deps }) }
+  const continued = {
+    ...unlinked,
+    raw: startsOver ? linked : withContinuation(context, past, linked, { failed, deps }),
+  }
+  const current = continued.raw === linked ? continued : await withoutChangedResults(context, continued)
+  const plan = { ...unlinked, raw: current.raw as JobFields }
   warnAboutDestination(context, past, { failed, plan })
   return { plan, isRecorded: Boolean(base.recipe ?? recipe) || wasSignedHere(context, past) }
 }

@@ -156,7 +156,9 @@ export async function submitInOrder(
       const idOf = ({ job: other }: Link): string =>
         typeof other === 'string' ? known.get(other)! : accepted.get(other)!.id
       const plan = submissionOf(job.text, withLinks(raw, job, idOf))
-      const chained = await withEarlierResults(context, plan)
+      // A retry with a key must describe the same job, even if a later step has removed an earlier one's results.
+      const pipeline = [...accepted.values()].map(({ id }) => id)
+      const chained = await withEarlierResults(context, plan, pipeline)
       const submitted = await submitAndRemember(context, { ...plan, raw: chained.raw as JobFields })
       if (accepted.size === 0) warnIfUnderReplicated(context, submitted)
       accepted.set(job.text, submitted)

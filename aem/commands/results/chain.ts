@@ -15,6 +15,7 @@ import { Journal } from '../../data/results/index.ts'
 import type { JobList, ResultPlan } from '../../service/index.ts'
 import { requestJson, shortId, type Submittable } from '../../client/index.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
+import { withoutChangedResults } from './changed-results.ts'
 import { findPlan } from './plan.ts'
 
 /** How many jobs with a singleton's name are checked for its folder. */
@@ -23,9 +24,14 @@ const NAMESAKES_COUNT_MAX = 10
 /**
  * Lets a job see what its dependencies wrote, as it would on a shared file system. Lists those that ran in a copy of
  * the same folder in `stage.results`, after the jobs that they built on, and warns about the others. A partial
- * rerun of an array comes after the runs that have its other elements.
+ * rerun of an array comes after the runs that have its other elements. `pipeline` has the jobs that are being
+ * submitted with this one.
  */
-export async function withEarlierResults(context: CommandContext, job: Submittable): Promise<Submittable> {
+export async function withEarlierResults(
+  context: CommandContext,
+  job: Submittable,
+  pipeline?: readonly string[],
+): Promise<Submittable> {
   const { stage, after = [], singleton, name, array } = readDescription(job.raw)
   if (!stage.here || stage.results) return job
   const directory = await realPathOf(stage.directory ?? job.directory ?? '.')
@@ -50,10 +56,8 @@ export async function withEarlierResults(context: CommandContext, job: Submittab
   if (results.size === 0) return job
   if (results.size > EARLIER_JOBS_MAX)
     context.output.progress(`${name} sees only the files of the last ${EARLIER_JOBS_MAX} jobs in its chain`, 'warning')
-  return {
-    ...job,
-    raw: mergeFields(job.raw as JobFields, { stage: { results: [...results].slice(-EARLIER_JOBS_MAX) } }),
-  }
+  const raw = mergeFields(job.raw as JobFields, { stage: { results: [...results].slice(-EARLIER_JOBS_MAX) } })
+  return withoutChangedResults(context, { ...job, raw }, pipeline)
 }
 
 /** Returns whether a job's files give way to those of a listed rerun, which neither completes nor continues it. */

@@ -8,9 +8,18 @@ import type { BringBackOptions, BroughtBack } from './fetch.ts'
 /** What the commands that start jobs do about results. The code behind it is loaded only for jobs that need it. */
 
 /** Adds the results of a job's dependencies to its folder (chain.ts). */
-export async function withEarlierResults(context: CommandContext, job: Submittable): Promise<Submittable> {
+export async function withEarlierResults(
+  context: CommandContext,
+  job: Submittable,
+  pipeline?: readonly string[],
+): Promise<Submittable> {
   const { after, singleton } = job.raw as JobFields
-  return after || singleton ? (await import('./chain.ts')).withEarlierResults(context, job) : job
+  return after || singleton ? (await import('./chain.ts')).withEarlierResults(context, job, pipeline) : job
+}
+
+/** Lets the folder stand in for the earlier jobs whose fetched results the user has changed (changed-results.ts). */
+export async function withoutChangedResults(context: CommandContext, job: Submittable): Promise<Submittable> {
+  return (await import('./changed-results.ts')).withoutChangedResults(context, job)
 }
 
 /** Merges the results of a job that has ended into its folder (fetch.ts). */

@@ -1,6 +1,6 @@
 import { existsSync, realpathSync, type Stats } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import type { JobId } from '../../protocol/index.ts'
+import { submittedIdOf, type JobId } from '../../protocol/index.ts'
 import { isWithin, mainFileOf } from '../disk/index.ts'
 import type { EarlierResults } from '../folders/scan/index.ts'
 import { identityOf, ignoringErrors, JournalFile, type JournalRecord } from './journal-file.ts'
@@ -52,6 +52,16 @@ export class Journal implements EarlierResults {
 
   hasFetched(job: JobId): boolean {
     return this.jobRecordOf(job) !== undefined
+  }
+
+  /** Returns the jobs and whole arrays of which anything was fetched into this directory. */
+  submittedJobs(): Set<JobId> {
+    return new Set([...this.#own.records.values()].map(({ job }) => submittedIdOf(job)))
+  }
+
+  /** Returns whether a file or link is still the result that was last fetched under its name. */
+  isUntouched(name: string, stats: Stats): boolean {
+    return this.recordOf(name)?.identity === identityOf(stats)
   }
 
   provisionalRecords(): JournalRecord[] {

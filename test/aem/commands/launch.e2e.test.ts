@@ -181,6 +181,61 @@ test('steps that follow each other may change one file, also if only one branch 
   expect(outcome, outcome.stderr).toMatchObject({ status: 0, stdout: `${again}a\nb\nc\n` })
 })
 
+test.each([
+  ['rm o/b', 'o/a:a'],
+  ['mv o/b o/c', 'o/a:a o/c:b'],
+  ['mv o/a o/b', 'o/b:a'],
+  ['echo mine >o/b; touch -t 200101010000 o/b', 'o/a:a o/b:mine'],
+  ['echo mine >o/b', 'o/a:a o/b:mine'],
+])('later jobs see `%s` on fetched results', async (change, seen) => {
+  const show = 'echo $(grep -H . o/*)'
+  const project = new Project(owner, {
+    '.gitignore': 'o\n',
+    'jobs.yaml': pipeline(
+      { name: 'a', run: 'mkdir o; echo a >o/a; echo first >o/b' },
+      { name: 'b', run: 'echo b >o/b', after: 'a' },
+      { name: 'c', run: show, after: 'b' },
+    ),
+  })
+  const [, b, c] = (await project.sh('roost submit --wait jobs.yaml')).stdout.split('\n')
+  const outcome = await project.sh(
+    `${change}; roost rerun ${c} && roost rerun --same @last && roost run --here --after ${b} '${show}'`,
+  )
+  expect(outcome, outcome.stderr).toMatchObject({ status: 0, stdout: `${seen}\n`.repeat(3) })
+})
+
+test('results that the folder does not send reach a later job, or are named', async () => {
+  const project = new Project(owner, {
+    '.roostignore': 'big\n',
+    'jobs.yaml': pipeline(
+      { name: 'a', run: 'touch big small temporary; ln -s /bin/sh link' },
+      { name: 'b', run: 'rm temporary', after: 'a' },
+      { name: 'c', run: 'ls big link', after: 'b' },
+    ),
+  })
+  const again = await project.sh('roost submit --wait jobs.yaml >&2 && roost rerun @last')
+  expect(again, again.stderr).toMatchObject({ status: 0, stdout: 'big\nlink\n' })
+  expect((await project.sh('rm small; roost rerun @last')).stderr).toContain('will not see 2 files (big, link)')
+})
+
+test('a change to a partly fetched job is refused', async () => {
+  const project = new Project(owner, {})
+  const id = (await project.sh("roost run --here --detach 'touch a b'")).stdout.trim()
+  const later = `roost run --here --after ${id} ls a b`
+  expect((await project.sh(`roost wait ${id} && roost get ${id} a && ${later}`)).status).toBe(0)
+  expect(await project.sh(`rm a; ${later}`)).toMatchObject({
+    status: 7,
+    stderr: expect.stringContaining('other results are not in this folder'),
+  })
+})
+
+test('a continued job does not get back a result that the user deleted', async () => {
+  const project = new Project(owner, {})
+  await project.sh(`roost run --here --resume --time 3s 'test "$LAST" && exec ls; touch bad good; sleep 60'`)
+  const outcome = await project.sh('rm bad; roost rerun @last --env LAST=1 --time 0:01:00')
+  expect(outcome, outcome.stderr).toMatchObject({ status: 0, stdout: 'good\n' })
+})
+
 test('a job that ran out of time names the command that continues it, again and again', async () => {
   const project = new Project(owner, { '.gitignore': 'state\n' })
   const first = await project.sh(
