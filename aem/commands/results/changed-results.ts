@@ -12,7 +12,7 @@ import { resultSource } from './source.ts'
 /** Covers the precision that a modification time loses when it is set. */
 const MTIME_TOLERANCE_MS = 1
 
-/** An entry of `stage.results` whose job has results in the folder. */
+/** An entry of `stage.results` whose job may have results in the folder. */
 interface Fetched {
   readonly reference: string
   readonly id: string
@@ -59,7 +59,9 @@ async function listFetched(
 ): Promise<Fetched[]> {
   const known = journal.submittedJobs()
   const fetched: Fetched[] = []
-  for (const reference of references.filter((one) => known.has(submittedIdOf(one)))) {
+  const first = references.findIndex((reference) => known.has(submittedIdOf(reference)))
+  // A later job that only deleted files has no record, but explains why they are gone.
+  for (const reference of first < 0 ? [] : references.slice(first)) {
     const id = earlierJobFor(reference)
     const isWhole = journal.hasFetched(id) || journal.hasFetched(submittedIdOf(id))
     const plan = await findPlan(context, id).catch((thrown: unknown) => {
@@ -99,7 +101,7 @@ function findChanged(journal: Journal, jobs: readonly Fetched[]): Map<Fetched, s
     const undone = fetchable.filter((one) => wasFetched(one) && !deletedLater.has(one.name) && wouldUndoChange(one))
     const names = [...new Set(undone.map(({ name }) => name))]
     if (entries && names.length === 0) {
-      for (const { type, name } of entries) if (type === 'deleted') deletedLater.add(name)
+      for (const { type, name } of entries) if (hasEnded && type === 'deleted') deletedLater.add(name)
       continue
     }
     if (!hasEnded || !fetchable.every((one) => one.type === 'directory' || wasFetched(one)))

@@ -222,7 +222,8 @@ test('a change to a partly fetched job is refused', async () => {
   const project = new Project(owner, {})
   const id = (await project.sh("roost run --here --detach 'touch a b'")).stdout.trim()
   const later = `roost run --here --after ${id} ls a b`
-  expect((await project.sh(`roost wait ${id} && roost get ${id} a && ${later}`)).status).toBe(0)
+  const untouched = `roost run --here --detach --after ${id} ls a b && roost wait @last`
+  expect((await project.sh(`roost wait ${id} && roost get ${id} a && ${untouched}`)).status).toBe(0)
   expect(await project.sh(`rm a; ${later}`)).toMatchObject({
     status: 7,
     stderr: expect.stringContaining('other results are not in this folder'),
