@@ -5,7 +5,7 @@ import { join, posix, resolve } from 'node:path'
 import { RECOVERED_DIRECTORY } from '../../lib/common/disk/index.ts'
 import { listVolumeMounts } from '../../lib/common/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { asRoostError, RoostError } from '../../overlay/index.ts'
+import { asRoostError, isSystemDirectory, RoostError } from '../../overlay/index.ts'
 import { parseLongDurationMs } from '../../lib/terminal/index.ts'
 import {
   CHILD_VARIABLE,
@@ -53,6 +53,11 @@ export async function mount(
   const report = (pid: number): void => {
     output.document({ ...target, pid })
     output.line(`mounted ${textOf(target)} on ${target.directory}`)
+    if (isSystemDirectory(target.directory))
+      output.progress(
+        `nodes cannot mount a volume at ${target.directory}, a system directory, so jobs that you submit from it do not run in it; for that, mount it in your home directory or below /mnt`,
+        'warning',
+      )
   }
   if (options.foreground) return serve(context, target, options, {}, () => report(process.pid))
   report(

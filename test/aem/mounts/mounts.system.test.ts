@@ -68,6 +68,18 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
     return { id, go: () => rmSync(flag) }
   }
 
+  test('a mount in a system directory gets a warning, and no workflow profile', async () => {
+    const directory = mkdtempSync('/var/tmp/roost-test-')
+    try {
+      expect((await here.run('fs', 'mount', 'work', directory)).stderr).toContain('nodes cannot mount')
+      const refused = await slurmShell(here, 'roost slurm profile snakemake', { cwd: directory })
+      expect(refused).toMatchObject({ status: 7, stdout: '', stderr: expect.stringContaining('nodes cannot mount') })
+    } finally {
+      await here.run('fs', 'unmount', directory)
+      rmSync(directory, { recursive: true })
+    }
+  })
+
   test.each([
     ['plain', on('n1')],
     ['isolated', [...on('n2'), '--isolate']],

@@ -11,7 +11,8 @@ export {
   type FolderOrder,
   type Snapshot,
 } from './folder.ts'
-export { isSystemDirectory, MOUNTS_ATTRIBUTE, pathsOverlap, mountsShape, readMounts, type JobMount } from './mounts.ts'
+export { isSystemDirectory, pathsOverlap } from '../../../../overlay/index.ts'
+export { MOUNTS_ATTRIBUTE, mountsShape, readMounts, type JobMount } from './mounts.ts'
 export { readRemoteFiles, sandboxFileOf, sandboxUrl, type RemoteFile, type SandboxFile } from './remote-files.ts'
 export {
   FILE_URL,

@@ -1,4 +1,4 @@
-import { shape, type Shape } from '../../../../overlay/index.ts'
+import { isSystemDirectory, pathsOverlap, shape, type Shape } from '../../../../overlay/index.ts'
 import { FieldReader, malformedJob, type FieldPath } from '../fields/index.ts'
 import type { FolderFields } from './folder.ts'
 import { volumePathOf, type VolumePath } from './volume-files.ts'
@@ -16,20 +16,6 @@ export const MOUNTS_ATTRIBUTE = 'Mounts'
 /** Each mount of each unit is a process. */
 const MOUNTS_COUNT_MAX = 8
 const PATH_CHARS_MAX = 4_096
-
-/**
- * No mount may be in or above these. The programs that isolate a unit are loaded from its own view before they drop
- * their privileges, so a job must not be able to replace them or their settings.
- */
-const SYSTEM_TREES = `/bin /dev /etc /gnu /lib /lib32 /lib64 /libx32 /nix /opt /proc /sbin /sys /usr /var/tmp /var/run
-  /run/current-system /run/gpu-driver /run/opengl-driver /run/systemd /run/resolvconf /run/NetworkManager`.split(/\s+/)
-
-/**
- * Outside a container, these are closed too, except for the parts that hold users' files. setpriv(1) looks up even a
- * numeric user id as a name, and name services keep their databases here, for example in /var/lib/sss.
- */
-const STATE_TREES = /^\/(?:var|run)(?:\/|$)/
-const USER_TREES = /^\/(?:var\/(?:home|mnt|scratch)|run\/(?:media|user))(?:\/|$)/
 
 const pathShape = shape.text(PATH_CHARS_MAX)
 
@@ -96,15 +82,4 @@ function normalized(path: string, at: FieldPath): string {
   const parts = path.split('/').filter((part) => part !== '' && part !== '.')
   if (parts.includes('..') || path.includes('\n')) throw malformedJob(at, 'a path may not contain `..` or a line break')
   return (path.startsWith('/') ? '/' : '') + parts.join('/')
-}
-
-/** Returns whether a mount at this normalised path would hide or change the system's files. */
-export function isSystemDirectory(directory: string, isContainer = false): boolean {
-  if (!isContainer && STATE_TREES.test(directory) && !USER_TREES.test(directory)) return true
-  return directory === '/' || directory === '/tmp' || SYSTEM_TREES.some((tree) => pathsOverlap(tree, directory))
-}
-
-/** Returns whether one of two normalised paths contains the other. */
-export function pathsOverlap(one: string, other: string): boolean {
-  return `${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`)
 }
