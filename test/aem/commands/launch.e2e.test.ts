@@ -219,7 +219,7 @@ test('results that the folder does not send reach a later job, or are named', as
 })
 
 test('a change to a partly fetched job is refused', async () => {
-  const project = new Project(owner, {})
+  const project = new Project(owner, { input: '' })
   const id = (await project.sh("roost run --here --detach 'touch a b'")).stdout.trim()
   const later = `roost run --here --after ${id} ls a b`
   const untouched = `roost run --here --detach --after ${id} ls a b && roost wait @last`
