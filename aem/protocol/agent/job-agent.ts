@@ -437,9 +437,9 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#findController(jobId)?.queue.quotaWait(jobId)
   }
 
-  /** The nodes that are blocklisted after repeated job failures. */
-  get avoided(): ReadonlyMap<PeerId, Avoided> {
-    return this.#blocklist?.avoided ?? new Map()
+  /** The nodes that are blocklisted after repeated job failures, for one member or else for any. */
+  avoided(member?: string): ReadonlyMap<PeerId, Avoided> {
+    return this.#blocklist?.avoided(member) ?? new Map()
   }
 
   /** Removes a node from the blocklist. Returns false if it was not listed. */

@@ -145,8 +145,11 @@ export class RangeLeases {
           leaseMs,
           results: packResults(results.slice(at, at + PACKED_COUNT_MAX)),
         })
-      for (const { element, code, ranMs } of results)
-        blocklist.note(node, elementIdOf(this.#array.id, element), { exit: { kind: 'exited', code }, ranMs })
+      const { owner, description } = this.#array.view
+      for (const { element, code, ranMs } of results) {
+        const id = elementIdOf(this.#array.id, element)
+        blocklist.note(node, { id, owner, description }, { exit: { kind: 'exited', code }, ranMs })
+      }
       const hasMore = mayLease() && (this.#holders.has(keyOf(own)) || this.#holders.size < HOLDERS_COUNT_MAX)
       const slotsCount = this.#grantSlots(own, request, hasMore)
       const granted = hasMore && slotsCount !== 0 ? this.#take(own, wantedCount) : []

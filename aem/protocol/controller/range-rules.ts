@@ -48,7 +48,7 @@ export class RangeRules {
     const permit = this.#permits.get(node)
     const isPermitted =
       permit !== undefined && permit.revision === revision && this.#context.runtime.nowMs < permit.untilMs
-    return isPermitted && this.#isOpen(view) && !this.#ports.blocklist.avoided.has(node)
+    return isPermitted && this.#isOpen(view) && !this.#ports.blocklist.avoided(view.owner).has(node)
   }
 
   #isOpen(view: JobView): boolean {

@@ -125,7 +125,7 @@ export class UnitReports {
     // Prefer the worker's timestamps, because the report may have been delayed by an outage.
     const hasBothTimes = beganMs !== undefined && overMs !== undefined
     const ranMs = hasBothTimes ? overMs - beganMs : endedAtMs! - (startedAtMs ?? endedAtMs!)
-    this.#ports.blocklist.note(node!, id, { exit, ranMs })
+    this.#ports.blocklist.note(node!, { id, owner: view.owner, description: view.description }, { exit, ranMs })
   }
 
   /**

@@ -164,7 +164,7 @@ export class NodeFinder {
     const unwilling = this.#avoidedBy(job)
     const unfit = new Set([...taken, ...unwilling])
     const { from: left = [], to } = job.view.checkpoints?.move ?? {}
-    const bad = new Set([...blocklist.avoided.keys(), ...left, ...(job.view.faultyNodes ?? [])])
+    const bad = new Set([...blocklist.avoided(job.view.owner).keys(), ...left, ...(job.view.faultyNodes ?? [])])
     const isChosen = arrangement !== undefined || ranksByInput(rank)
     const isParticular = rank !== undefined || volumeInputsOf(description).length > 0 || hasLargeFolder(description)
     const spareCount = isChosen ? ARRANGED_COUNT : isParticular || this.links.wasCut(job) ? CHOSEN_COUNT : SPARE_COUNT
@@ -257,7 +257,11 @@ export class NodeFinder {
     const where = eligibleWhere(description)
     const sized = largeEnough(where, description)
     const unfit = new Set([...taken, ...this.#avoidedBy(job), ...(checkpoints?.move?.from ?? [])])
-    const except = new Set([...unfit, ...this.#ports.blocklist.avoided.keys(), ...(job.view.faultyNodes ?? [])])
+    const except = new Set([
+      ...unfit,
+      ...this.#ports.blocklist.avoided(job.view.owner).keys(),
+      ...(job.view.faultyNodes ?? []),
+    ])
     const isLikeOthers = takesAnyNode(job.view) && !wasTried
     const known = isLikeOthers
       ? this.candidates.nodes(this.cacheKey(job, sized)).filter((node) => !except.has(node))
@@ -394,7 +398,7 @@ export class NodeFinder {
 
   isAvoided(job: ControlledJob, node: PeerId): boolean {
     const isFaulty = job.view.faultyNodes?.includes(node) === true
-    return isFaulty || this.#ports.blocklist.avoided.has(node) || this.#avoidedBy(job).has(node)
+    return isFaulty || this.#ports.blocklist.avoided(job.view.owner).has(node) || this.#avoidedBy(job).has(node)
   }
 
   #avoidedBy(job: ControlledJob): ReadonlySet<PeerId> {

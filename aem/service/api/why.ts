@@ -138,7 +138,7 @@ export class JobExplainer {
 
   async #ofView(view: JobView, call: ApiRequest): Promise<Why> {
     const { agent, nodes } = this.#dependencies
-    const { id, state, reason } = view
+    const { id, owner, state, reason } = view
     const policy = this.#dependencies.policyOf(view)
     const job = { id, state, reason }
     const pause = describePause(view, (node) => nodes.get(node))
@@ -148,7 +148,7 @@ export class JobExplainer {
       return { job, ...settled(`${status ?? 'it is waiting for quota'}; ${quota}`, view.description) }
     if (status !== undefined && isGrowing(view)) {
       const shortfall = shortfallOf(view)
-      const explained = await this.#explain(view.description, call, { jobId: id, shortfall, policy })
+      const explained = await this.#explain(view.description, call, { jobId: id, owner, shortfall, policy })
       const wanted = `${shortfall.count} more ${shortfall.count === 1 ? 'unit' : 'units'} requested`
       return { job, ...whyOf({ ...explained, headline: `${status}; ${wanted}: ${explained.headline}` }) }
     }
@@ -162,7 +162,7 @@ export class JobExplainer {
     }
     return {
       job,
-      ...whyOf(await this.#explain(view.description, call, { jobId: id, shortfall: shortfallOf(view), policy })),
+      ...whyOf(await this.#explain(view.description, call, { jobId: id, owner, shortfall: shortfallOf(view), policy })),
     }
   }
 
@@ -174,7 +174,7 @@ export class JobExplainer {
     const policy = owner === undefined ? undefined : this.#dependencies.policyOf({ owner, description })
     // A service starts with its first copy, and the others can share that node.
     const placed = description.service ? { ...description, nodes: 1 } : description
-    const why = whyOf(await this.#explain(placed, call, { policy }))
+    const why = whyOf(await this.#explain(placed, call, { owner, policy }))
     const warnings = await attributeWarnings(description, this.#dependencies.nodes)
     return { ...why, ...(warnings.length > 0 && { warnings }) }
   }
@@ -191,18 +191,25 @@ export class JobExplainer {
     })
   }
 
-  /** Returns this node's blocklist, merged with that of the node that has taken over its jobs, if any. */
-  async avoided(call: ApiRequest): Promise<AvoidedNodes> {
+  /**
+   * Returns this node's blocklist for a member, merged with that of the node that has taken over its jobs, if any.
+   */
+  async avoided(
+    call: ApiRequest,
+    member = call.caller.via === 'peer' ? undefined : call.caller.member?.id,
+  ): Promise<AvoidedNodes> {
     const { agent, nodes, runtime } = this.#dependencies
-    const answer = await this.#askLeader('GET', '/avoided', call)
+    const query = member === undefined ? '' : `?member=${encodeURIComponent(member)}`
+    const answer = await this.#askLeader('GET', `/avoided${query}`, call)
+    const avoided = agent.avoided(member)
     const there = answer === undefined ? [] : avoidedSchema.parse(answer).nodes
-    const here = [...agent.avoided].map(([id, { jobs, untilMs }]) => ({
+    const here = [...avoided].map(([id, { jobs, untilMs }]) => ({
       id,
       name: nodes.get(id)?.name ?? '',
       jobs: [...jobs],
       leftMs: untilMs - runtime.nowMs,
     }))
-    return { nodes: [...here, ...there.filter(({ id }) => !agent.avoided.has(id))] }
+    return { nodes: [...here, ...there.filter(({ id }) => !avoided.has(id))] }
   }
 
   /**
@@ -240,16 +247,22 @@ export class JobExplainer {
     { signal }: ApiRequest,
     {
       jobId,
+      owner,
       shortfall,
       policy,
-    }: { readonly policy: JobPolicy | undefined; readonly jobId?: JobId; readonly shortfall?: Shortfall },
+    }: {
+      readonly owner: string | undefined
+      readonly policy: JobPolicy | undefined
+      readonly jobId?: JobId
+      readonly shortfall?: Shortfall
+    },
   ): Promise<Explained> {
     if (this.#underWayCount >= AT_ONCE_MAX)
       throw new RoostError('BUSY', 'too many `why` requests are in progress', { hint: 'try again in a few seconds' })
     this.#underWayCount++
     try {
       const { runtime } = this.#dependencies
-      const { facts: seen, isWhole: isComplete } = await this.#look(description, { jobId, signal })
+      const { facts: seen, isWhole: isComplete } = await this.#look(description, { jobId, owner, signal })
       const denials = await policy?.denialsOn(seen.filter(({ hasAnswered }) => hasAnswered))
       const facts = seen.map((node) => ({ ...node, denial: denials?.get(node.id) ?? policy?.denial }))
       const coverage = { nodesCount: facts.length, isWhole: isComplete }
@@ -269,7 +282,11 @@ export class JobExplainer {
   /** Collects the current state of the nodes, including those that do not respond. */
   async #look(
     description: JobDescription,
-    { jobId, signal }: { readonly jobId: JobId | undefined; readonly signal: AbortSignal },
+    {
+      jobId,
+      owner,
+      signal,
+    }: { readonly owner: string | undefined; readonly jobId: JobId | undefined; readonly signal: AbortSignal },
   ): Promise<{ facts: readonly NodeFacts[]; isWhole: boolean }> {
     const { self, nodes, grid, agent, runtime } = this.#dependencies
     const limits = { timeoutMs: ASK_MS, signal }
@@ -280,7 +297,7 @@ export class JobExplainer {
       : [await nodes.find({ where: requirementOf(description), count: MATCHING_COUNT }, limits)]
     const refusals = jobId === undefined ? new Map<never, never>() : agent.refusals(jobId)
     const places = jobId === undefined ? new Map<never, never>() : await agent.places(jobId)
-    const { avoided } = agent
+    const avoided = agent.avoided(owner)
     const facts = new Map<PeerId, NodeFacts>()
     for (const { id, name, attributes } of [...fitting, everyone].flatMap(({ candidates }) => candidates)) {
       const refusal = refusals.get(id)

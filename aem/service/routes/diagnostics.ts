@@ -85,6 +85,11 @@ export const routes = {
   avoided: route('GET /avoided', {
     summary: 'List the nodes that are blocklisted after repeated job failures',
     access: { callers: LOCAL_OR_PEER, scope: 'read' },
+    request: {
+      query: z.object({
+        member: z.string().max(128).optional().openapi({ description: "A member's id. Default: the caller's." }),
+      }),
+    },
     responses: json(avoidedSchema, 'Nodes'),
   }),
   forgive: route('DELETE /avoided/{node}', {
@@ -158,7 +163,9 @@ export function diagnosticRoutes({
     .openapi(routes.mappings, (context) => context.json(mappings, 200))
     .openapi(routes.queues, (context) => context.json({ queues: [...namedQueues()] }, 200))
     .openapi(routes.limits, (context) => context.json(limits, 200))
-    .openapi(routes.avoided, async (context) => context.json(await explainer.avoided(requestOf(context)), 200))
+    .openapi(routes.avoided, async (context) =>
+      context.json(await explainer.avoided(requestOf(context), context.req.valid('query').member), 200),
+    )
     .openapi(routes.forgive, async (context) =>
       context.json({ wasAvoided: await explainer.forgive(context.req.valid('param').node, requestOf(context)) }, 200),
     )

@@ -116,7 +116,7 @@ test('a large job queues on the only node that fits it, regardless of rank', asy
 test('a blocklisted node is still used if no other node is large enough', async () => {
   const grid = await Grid.of({ Cores: 1 }, { Cores: 8 })
   await grid.submit({ run: 'exit 1 in 10', cores: 2 }, 3)
-  expect(grid.controller.avoided.size).toBe(1)
+  expect(grid.controller.avoided().size).toBe(1)
   expect(grid.begunCount(await grid.submit({ run: LONG, cores: 8 }))).toBe(1)
   expect(await grid.placesOf(await grid.submit({ run: LONG, cores: 8 }))).toEqual([2])
 })

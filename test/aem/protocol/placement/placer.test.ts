@@ -70,7 +70,7 @@ function scene(
     {
       ...UNRESTRICTED_GRID,
       ...PLAIN_CONTROLLER,
-      blocklist: { avoided: new Map() },
+      blocklist: { avoided: () => new Map() },
       inputs: findInputs && { find: findInputs, bring: async () => {}, recall: async () => ({ state: 'none' }) },
       reservationOf: () => Promise.reject(new Error('none is asked for')),
       nodes: {

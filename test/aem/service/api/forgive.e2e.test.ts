@@ -28,7 +28,7 @@ test("after a failover, the submit node but no other peer can clear the leader's
   const ask = async (_leader: string, path: string, { method }: RequestInit): Promise<Response> =>
     Response.json(
       method === 'GET'
-        ? await atLeader.avoided(peer)
+        ? await atLeader.avoided(peer, path.split('?member=')[1])
         : { wasAvoided: await atLeader.forgive(path.split('/')[2]!, peer) },
     )
   const at = (self: string, blocklist: NodeBlocklist): JobExplainer =>
@@ -41,17 +41,20 @@ test("after a failover, the submit node but no other peer can clear the leader's
       agent: {
         leaderships: self === leader ? [{ origin }] : [],
         forgive: (node: string) => blocklist.clear(node),
-        get avoided() {
-          return blocklist.avoided
-        },
+        avoided: (member?: string) => blocklist.avoided(member),
       },
     } as never)
   const leaderBlocklist = new NodeBlocklist(() => 0)
   for (let job = 0; job < FAILED_JOBS_MAX; job++)
-    leaderBlocklist.note(bad, `${job}`.repeat(26), { exit: { kind: 'exited', code: 1 }, ranMs: 0 })
+    leaderBlocklist.note(
+      bad,
+      { id: `${job}`.repeat(26), owner: 'bob', description: {} },
+      { exit: { kind: 'exited', code: 1 }, ranMs: 0 },
+    )
   const [atOrigin, atLeader] = [at(origin, new NodeBlocklist(() => 0)), at(leader, leaderBlocklist)]
   await expect(atLeader.forgive(bad, by({ via: 'peer', peer: bad }))).rejects.toMatchObject({ code: 'DENIED' })
-  expect(await atOrigin.avoided(user)).toMatchObject({ nodes: [{ id: bad }] })
+  expect(await atOrigin.avoided(user, 'carol')).toEqual({ nodes: [] })
+  expect(await atOrigin.avoided(user, 'bob')).toMatchObject({ nodes: [{ id: bad }] })
   expect(await atOrigin.forgive(bad, user)).toBe(true)
-  expect(leaderBlocklist.avoided.size).toBe(0)
+  expect(leaderBlocklist.avoided().size).toBe(0)
 })

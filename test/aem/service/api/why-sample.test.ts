@@ -31,7 +31,7 @@ function whyAt(
     },
   }
   const runtime = { nowMs: 0, wallMs: 0, rng: seededRng(1) }
-  const agent = { avoided: new Map() }
+  const agent = { avoided: () => new Map() }
   const controllers = { askEach: async () => ({ values: [] }) }
   const grid = { census: async () => ({ nodes: list }) }
   return new JobExplainer({ self: 'self', nodes, grid, agent, runtime, controllers } as unknown as WhyDependencies)
