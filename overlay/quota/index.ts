@@ -10,7 +10,7 @@ export type {
   QuotaAccount,
   QuotaShortage,
 } from './messages.ts'
-export { Quotas } from './quotas.ts'
+export { LEDGER_UNAVAILABLE, Quotas } from './quotas.ts'
 export { QuotaRules, type QuotaRoster } from './rules.ts'
 export { quotaAmountText } from './text.ts'
 export { LEDGER_KIND } from './messages.ts'

@@ -14,6 +14,9 @@ import type {
 import { QuotaRules, type QuotaRoster } from './rules.ts'
 import { shortageText } from './text.ts'
 
+/** How the message of a failed request to the ledger starts. */
+export const LEDGER_UNAVAILABLE = 'the quota ledger is unavailable'
+
 /** The timeout of a request to the ledger. It allows for an election. */
 export const LEDGER_ASK_MS = 4_000
 /** How long new claims wait after a change of the rules, so that existing jobs and volumes are counted first. */
@@ -113,7 +116,7 @@ export class Quotas {
       const { code, message } = asRoostError(cause)
       if (code === 'CANCELLED') throw cause
       const reason = code === 'GROUP_UNREACHABLE' ? 'a majority of its replicas cannot be reached' : message
-      throw new RoostError('QUOTA_UNAVAILABLE', `the quota ledger is unavailable: ${reason}`, { cause })
+      throw new RoostError('QUOTA_UNAVAILABLE', `${LEDGER_UNAVAILABLE}: ${reason}`, { cause })
     }
   }
 }

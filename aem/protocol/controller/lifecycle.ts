@@ -1,4 +1,4 @@
-import { Backoff } from '../../../overlay/index.ts'
+import { Backoff, LEDGER_UNAVAILABLE } from '../../../overlay/index.ts'
 import { checkpointGapMs } from '../actions/index.ts'
 import { FOLLOW_MS, PLACE_BACKOFF, QUEUED_EVENT_GAP_MS, RETRY_BACKOFF, shorten, submittedIdOf } from '../base/index.ts'
 import type { ControlledJob } from '../log/index.ts'
@@ -321,5 +321,7 @@ function delayedFor(reason: string): (view: JobView) => JobEventPayload | undefi
 }
 
 function shouldLogReason(view: JobView, reason: string, sinceMs: number): boolean {
+  // The job may now sleep for a long time, during which its reason would report an outage that is over.
+  if (view.reason?.includes(LEDGER_UNAVAILABLE) && !reason.includes(LEDGER_UNAVAILABLE)) return true
   return view.state !== 'queued' || (view.reason !== shorten(reason) && sinceMs >= QUEUED_EVENT_GAP_MS)
 }

@@ -134,7 +134,10 @@ export class QuotaGate {
     for (let job = firstOf(queue); job; job = firstOf(queue)) {
       const obstacle = await this.#check(job)
       if (obstacle) {
+        const hasRecovered = obstacle.isShortage && !queue.obstacle.isShortage
         queue.obstacle = obstacle
+        // The jobs have logged the ledger's outage as their reason.
+        if (hasRecovered) for (const waiting of queue.jobs) waiting.placing.wake()
         await this.#context.sleep(POLL_GAP_MS * this.#queues.size)
         await queue.waker.wait(queue.backoff.next())
         continue

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { QuotaGate } from '../../../../aem/protocol/quota/index.ts'
-import { Quotas, quotaPeriodAt, type Handover } from '../../../../overlay/index.ts'
+import { Quotas, quotaPeriodAt, RoostError, type Handover } from '../../../../overlay/index.ts'
 import { gpu } from '../../../support/gpus.ts'
 import { BOB, CAROL, QuotaGrid } from './quota-grid.ts'
 
@@ -263,6 +263,23 @@ describe('failures', () => {
     lab.quotas.removed.add(lab.grid.ids[1]!)
     await lab.wait(10)
     expect((await lab.quotas.use(BOB)).cores).toBe(1)
+  })
+
+  test.each([
+    { cores: 99, reason: /free/ },
+    { cores: 12, reason: /^the quota of bob/ },
+  ])('queued jobs stop blaming the ledger once it answers again: $reason', async ({ cores, reason }) => {
+    const lab = await QuotaGrid.start({ cores })
+    await lab.submit(9_999, { nodes: 3, cores: 4 })
+    const outage = vi.spyOn(Quotas.prototype, 'client', 'get').mockImplementation(() => {
+      throw new RoostError('GROUP_UNREACHABLE', 'timed out')
+    })
+    const waiting = [await lab.submit(9), await lab.submit(9)]
+    await lab.wait(10)
+    for (const id of waiting) expect(lab.grid.view(id)!.reason).toMatch(/^the quota ledger is unavailable/)
+    outage.mockRestore()
+    await lab.wait(15)
+    for (const id of waiting) expect(lab.grid.view(id)!.reason).toMatch(reason)
   })
 
   test('a lost majority stops only members with a quota, and a new ledger counts their use again', async () => {
