@@ -37,13 +37,14 @@ type Announce = (id: string, options: NonNullable<JobText['flags']>) => void | P
 /**
  * `roost submit FILE|- [ARGS...]`: prints each job's id in file order. Input paths are relative to the job file. The whole file
  * is validated first. If a submission then fails, the earlier jobs are cancelled, unless `--key` is given. `--dry-run`
- * only shows the jobs.
+ * only shows the jobs. `arrayStatusOf` replaces the exit status of an array that `--wait` has seen fail.
  */
 export async function submit(
   home: CommandContext,
   file: string,
   flags: SubmitOptions = {},
   announce: Announce = (id, { parsable }) => home.output.line(parsable ? String(jobNumberOf(id)) : id),
+  arrayStatusOf?: (id: string) => Promise<number>,
 ): Promise<void> {
   const { context, planned } = await planInGrid(home, file, flags)
   const jobs = [...planned.keys()]
@@ -80,7 +81,8 @@ export async function submit(
   for (const [job, submitted] of options.wait ? accepted : []) {
     const finished = await finishJob(context, submitted.id, job.description, pipeline)
     accepted.set(job, { ...submitted, ...finished.report })
-    status ||= finished.status
+    const isFailedArray = job.description.array !== undefined && finished.status !== 0
+    status ||= (isFailedArray && (await arrayStatusOf?.(submitted.id))) || finished.status
   }
   const submitted = jobs.map((job) => ({ ...accepted.get(job)!, name: job.description.name }))
   const [first] = jobs

@@ -2,7 +2,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { optionsNamed, SBATCH_OPTIONS } from '../../description/index.ts'
 import { jobNumberOf } from '../../protocol/index.ts'
 import { usageError, type Arguments } from '../../slurm/index.ts'
-import { showJob } from '../../client/index.ts'
+import { jobEvents, showJob } from '../../client/index.ts'
 import { loadSubmit } from '../launch/index.ts'
 import { withNotesOf } from './notes.ts'
 import type { Tool } from './tool.ts'
@@ -21,10 +21,16 @@ export const sbatch: Tool = {
     // The final `--` makes any script a Slurm script, even without directives or options.
     const flags = { args, sbatch: [...sbatchWords(given), '--'], ...(wrap !== undefined && { wrap }) }
     const submit = await loadSubmit()
-    await submit(context, file, flags, async (id, { parsable, quiet, wait }) => {
-      if (!wait) await warnAboutCopy(context, id)
-      if (parsable || !quiet) context.output.line(`${parsable ? '' : 'Submitted batch job '}${jobNumberOf(id)}`)
-    })
+    await submit(
+      context,
+      file,
+      flags,
+      async (id, { parsable, quiet, wait }) => {
+        if (!wait) await warnAboutCopy(context, id)
+        if (parsable || !quiet) context.output.line(`${parsable ? '' : 'Submitted batch job '}${jobNumberOf(id)}`)
+      },
+      (id) => highestExitCode(context, id),
+    )
   },
 }
 
@@ -33,6 +39,15 @@ export function sbatchWords(given: Arguments['given']): string[] {
   return given
     .filter(([name]) => name !== 'wrap')
     .map(([name, value]) => (value || optionsNamed(name)[0]?.value === 'required' ? `--${name}=${value}` : `--${name}`))
+}
+
+/** Returns the highest exit code of a finished array's elements. The array's own is that of the first that failed. */
+async function highestExitCode(context: CommandContext, id: string): Promise<number> {
+  let highest = 0
+  for await (const entry of jobEvents(context, id, { from: 1, follow: true }))
+    for (const { event } of entry.type === 'elements' ? entry.events : [])
+      if (event.type === 'ended') highest = Math.max(highest, event.exitCode)
+  return highest
 }
 
 async function warnAboutCopy(context: CommandContext, id: string): Promise<void> {

@@ -80,5 +80,7 @@ show scancel
 await '[ "$(sacct -XnP -o State -j "$running,$held,$dependent" | grep -c CANCELLED)" = 3 ]'
 sacct -XnP -o JobName,JobID,State,ExitCode -j "$running,$held,$dependent" | sed 's/ by 0//' | sort
 
+show sbatch -QW --mem=100 --array=1-4 --wrap='exit $((SLURM_ARRAY_TASK_ID * 3 % 8))'
+
 echo input | srun --ntasks 2 -l sh -c 'echo "$SLURM_JOB_NAME $SLURM_NTASKS $(cat)"; exit 4' | sort
 echo "status ${PIPESTATUS[1]}"
