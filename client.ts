@@ -7,6 +7,7 @@ import {
   JobHandle,
   Objects,
   plainFetch,
+  requireExactNumbers,
   run,
   tokenFetch,
   Topic,
@@ -189,6 +190,7 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     find: find as RoostClient['find'],
     watch: (query, watchOptions) => watchStream(fetch, query, watchOptions),
     submit: async (description, { directory, yes, fresh, volumes, secrets } = {}) => {
+      requireExactNumbers(description)
       if (byToken) {
         const body = { job: description, directory: resolve(directory ?? '.'), yes, fresh, volumes, secrets }
         const { id, warnings } = await api.json<SubmitReply>('/jobs', { body })

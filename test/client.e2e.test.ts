@@ -123,6 +123,14 @@ test('a job gets the ignored results of earlier ones, unless it is fresh', async
   expect(logs).toEqual(['x', 'xx', 'x', 'x'])
 })
 
+test('refuses a number that JavaScript has rounded', async () => {
+  const fields = { labels: { seed: Number(1799084839339285351n) } }
+  for (const start of [() => client.run('true', fields), () => client.submit({ run: 'true', env: fields.labels })])
+    await expect(start()).rejects.toMatchObject({ code: 'JOB_MALFORMED', hint: 'pass the value as a string' })
+  const job = await client.submit({ run: 'test "$A $B" = "6.02e+23 7"', env: { A: 6.02e23, B: 7 } })
+  expect(await job.wait()).toMatchObject({ state: 'done' })
+})
+
 test('a key matches after a touch and after its results were fetched, but not after an edit', async () => {
   vi.stubEnv('XDG_STATE_HOME', `${machine.home}/.local/state`)
   onTestFinished(() => void vi.unstubAllEnvs())

@@ -1,4 +1,5 @@
 export { Api, plainFetch, tokenFetch } from './api.ts'
+export { requireExactNumbers } from './exact-numbers.ts'
 export { JobHandle, type JobTunnel, type LogOptions, type WaitOptions } from './job-handle.ts'
 export { Objects, type ObjectChange, type SharedObject, type Transaction } from './objects.ts'
 export { run, type RunOptions } from './run.ts'

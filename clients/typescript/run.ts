@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import type { SubmitReply } from '../../aem/index.ts'
 import type { Plain } from '../../overlay/index.ts'
 import type { Api } from './api.ts'
+import { requireExactNumbers } from './exact-numbers.ts'
 import { JobHandle } from './job-handle.ts'
 
 type Fields = { readonly [name: string]: Plain }
@@ -67,6 +68,7 @@ export async function run(api: Api, command: string | readonly string[], options
     ...(time !== undefined && { limits: { ...limits, time } }),
     ...(after !== undefined && { after: [after].flat().map((one) => (one instanceof JobHandle ? one.id : one)) }),
   }
+  requireExactNumbers(job)
   const inline = Object.entries(files).map(([name, data]) => [name, { base64: Buffer.from(data).toString('base64') }])
   const body = { job, directory: resolve(directory), files: Object.fromEntries(inline), secrets, key, yes, fresh }
   const { id, warnings } = await api.json<SubmitReply>('/jobs', { body })

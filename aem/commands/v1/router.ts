@@ -3,6 +3,7 @@ import { describeRoutes } from '../../../lib/http/routes/index.ts'
 import type { PlainBindings, PlainRoutes } from '../../../overlay/contract/index.ts'
 import { LOCAL, RoostError, type TokenScope } from '../../../overlay/index.ts'
 import { jobParamsSchema } from '../../service/http/index.ts'
+import { parseSpelledJson } from './spelled-json.ts'
 
 interface Route<Query, Body> {
   readonly operationId: string
@@ -12,6 +13,8 @@ interface Route<Query, Body> {
   readonly scope: TokenScope
   readonly query?: z.ZodObject & z.ZodType<Query>
   readonly body?: z.ZodType<Body>
+  /** The body's fields in which a number keeps its spelling. */
+  readonly textPaths?: readonly string[]
   /** The response's schema, and its content type unless that is JSON. */
   readonly reply: z.ZodType
   readonly type?: string
@@ -36,7 +39,7 @@ export class PlainRouter implements PlainRoutes {
   /** Adds a route. `{id}` in the path is a job, and a final `{path}` may contain slashes. */
   add<Query, Body>(
     key: `${'GET' | 'POST'} /${string}`,
-    { scope, query, body, reply, type = 'application/json', ...about }: Route<Query, Body>,
+    { scope, query, body, textPaths = [], reply, type = 'application/json', ...about }: Route<Query, Body>,
     handle: (call: Call<Query, Body>) => Promise<object>,
   ): void {
     const [method = '', path = ''] = key.split(' ')
@@ -66,7 +69,7 @@ export class PlainRouter implements PlainRoutes {
         id: req.param('id') ?? '',
         path: req.param('path') ?? '',
         query: validated('query', query, req.query()),
-        body: validated('body', body, body && parseJson(await req.text())),
+        body: validated('body', body, body && parseJson(await req.text(), textPaths)),
         request: req.raw,
       })
       return result instanceof Response ? result : Response.json(result)
@@ -80,9 +83,9 @@ export class PlainRouter implements PlainRoutes {
 
 const HINT = 'see GET /v1/openapi.json for the parameters of each route'
 
-function parseJson(text: string): unknown {
+function parseJson(text: string, textPaths: readonly string[]): unknown {
   try {
-    return JSON.parse(text || '{}')
+    return parseSpelledJson(text || '{}', textPaths)
   } catch (cause) {
     throw new RoostError('USAGE', `the request body is not JSON: ${(cause as Error).message}`, { cause, hint: HINT })
   }

@@ -20,6 +20,7 @@ import { ReplyStream } from './reply-stream.ts'
 import { PlainRouter } from './router.ts'
 import * as schemas from './schemas.ts'
 import type { LogsQuery } from './schemas.ts'
+import { SUBMISSION_TEXT_PATHS } from './spelled-json.ts'
 import { prepareRequest, submit, usesLocalFiles, fieldsOf } from './submit.ts'
 import { openTunnel } from './tunnel.ts'
 import { ownJob, waitFor } from './wait.ts'
@@ -61,6 +62,7 @@ function addJobRoutes(router: PlainRouter): void {
       scope: 'jobs',
       summary: 'Submit a job',
       body: schemas.submitSchema,
+      textPaths: SUBMISSION_TEXT_PATHS,
       reply: schemas.submitReplySchema,
     },
     async ({ client, offload, scopes, body }) => {
@@ -77,6 +79,7 @@ function addJobRoutes(router: PlainRouter): void {
       summary: "Estimate a job's start without submitting it",
       description: 'Fails if this grid would refuse the job, or lacks its nodes, volumes or dependencies.',
       body: schemas.submitSchema,
+      textPaths: SUBMISSION_TEXT_PATHS,
       reply: prospectSchema,
     },
     async ({ client, scopes, body }) => estimateLinked(client, fieldsOf(await prepareRequest(client, body, scopes))),

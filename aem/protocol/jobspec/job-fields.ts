@@ -211,7 +211,7 @@ export const JOB_FIELDS = {
             memory: size('Memory allocated on each device, which other jobs may then share'),
             'min-memory': size('Least total memory of each device'),
             model: doc(
-              either(text, number),
+              either(verbatim, number),
               'Words from the device name, such as a100 or rtx_3090. Commas separate alternatives.',
             ),
           }),
@@ -423,7 +423,7 @@ export const JOB_FIELDS = {
   /** The names of variables whose values travel outside the description. */
   secrets: {
     format: 2,
-    file: { secrets: doc(either(text, texts), 'Names of environment variables to pass as secrets.') },
+    file: { secrets: doc(either(verbatim, texts), 'Names of environment variables to pass as secrets.') },
     read: readSecretNames,
     parsed: frozenList(text),
   },

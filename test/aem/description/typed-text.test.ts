@@ -29,6 +29,14 @@ test.each(SPELLINGS)('unquoted %s keeps its spelling in every text field', (text
   expect(read(['#!/bin/sh', ...fields].join('\n#ROOST '))).toMatchObject(expected)
 })
 
+test.each(['007', '1.10', '1e3', '0x10'])('unquoted %s keeps its spelling as a GPU model and a parameter', (text) => {
+  const fieldsWith = (value: string): JobDescription =>
+    read(
+      `run: date\narray: [1]\ngpus: { model: ${value} }\nstage: { from: { a: "home:/{P}" }, parameters: { P: [${value}] } }`,
+    )
+  expect(fieldsWith(text)).toEqual(fieldsWith(`"${text}"`))
+})
+
 test('null is text in variables and arguments, and leaves other fields unset', () => {
   const job = read('run: [ls, ~]\nname: null\nenv:\n  A: null\n  B: ~\n  C:')
   expect(job).toMatchObject({ name: 'ls', run: ['ls', '~'], env: { A: 'null', B: '~', C: '' } })

@@ -1,7 +1,7 @@
 import { execFile, type ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { connect as connectTo } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -55,6 +55,17 @@ describe('curl', () => {
     expect(await curl(`/jobs/${id}/files/${encodeURI('out/ü 100%[1].txt')}`)).toBe('one two\n')
     expect((await call(`/jobs/${id}/files/missing`)).error.code).toBe('RECORD_NOT_FOUND')
     expect((await call(`/jobs/${id}/download`, {})).error.hint).toContain('`to`')
+  })
+
+  test('keeps the spelling of numbers that become text', async () => {
+    const numbers = ['1799084839339285351', '1.0', '1.10', '1e3', '1E-5', '-0', '1e999', '7']
+    const table = `{${numbers.map((number, at) => `"n${at}":${number}`).join()}}`
+    const run = `echo ${numbers.map((_, at) => `$n${at} {n${at}}`).join(' ')}`
+    const job = `{"run":"${run}","cores":1.0,"env":${table},"labels":${table}}`
+    const body = `{"job":${job},"rows":[${table}],"directory":"${mkdtempSync(join(machine.home, 'rows-'))}"}`
+    const { id } = JSON.parse(await curl('/jobs', '-d', body))
+    expect(Object.values((await call(`/jobs/${id}/wait`)).description.labels)).toEqual(numbers)
+    expect(await curl(`/jobs/${id}/logs`)).toContain(numbers.map((number) => `${number} ${number}`).join(' '))
   })
 
   test('follows output that is larger than any buffer', async () => {
