@@ -82,14 +82,11 @@ export const routes = {
       'The queues, with the settings that `GET /vo/queues` describes',
     ),
   }),
+  // Declaring the query would give the released client's `$get()` a required argument.
   avoided: route('GET /avoided', {
     summary: 'List the nodes that are blocklisted after repeated job failures',
+    description: 'Lists them for the calling member. A peer names the member with `?member=ID`.',
     access: { callers: LOCAL_OR_PEER, scope: 'read' },
-    request: {
-      query: z.object({
-        member: z.string().max(128).optional().openapi({ description: "A member's id. Default: the caller's." }),
-      }),
-    },
     responses: json(avoidedSchema, 'Nodes'),
   }),
   forgive: route('DELETE /avoided/{node}', {
@@ -164,7 +161,7 @@ export function diagnosticRoutes({
     .openapi(routes.queues, (context) => context.json({ queues: [...namedQueues()] }, 200))
     .openapi(routes.limits, (context) => context.json(limits, 200))
     .openapi(routes.avoided, async (context) =>
-      context.json(await explainer.avoided(requestOf(context), context.req.valid('query').member), 200),
+      context.json(await explainer.avoided(requestOf(context), context.req.query('member')), 200),
     )
     .openapi(routes.forgive, async (context) =>
       context.json({ wasAvoided: await explainer.forgive(context.req.valid('param').node, requestOf(context)) }, 200),
