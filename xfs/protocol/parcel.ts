@@ -13,12 +13,6 @@ export const PARCELLED_BYTES_MAX = 131_072
 /** The bytes that a parcel adds to each object. */
 export const PARCEL_OVERHEAD_BYTES = 4
 
-/** An object as a parcel's receipt lists it. */
-export interface ParcelledObject {
-  readonly hash: string
-  readonly bytesCount: number
-}
-
 export function packParcel(objects: readonly Uint8Array[]): Uint8Array {
   const parcel = new Uint8Array(objects.reduce((sum, { length }) => sum + PARCEL_OVERHEAD_BYTES + length, 0))
   const view = new DataView(parcel.buffer)
@@ -45,11 +39,12 @@ export function unpackParcel(parcel: Uint8Array): Uint8Array[] {
   return objects
 }
 
-/** A store's confirmation that it has written these objects to disk. */
+/** A store's confirmation that it has written a parcel's objects to disk. */
 interface ParcelReceipt {
   readonly volume: VolumeId
   readonly store: PeerId
-  readonly objects: readonly ParcelledObject[]
+  /** The root of the objects' `ParcelTree`. */
+  readonly root: Uint8Array
 }
 
 const STORED = 'xfs.stored-parcel'
@@ -62,6 +57,6 @@ export function isParcelSigned(receipt: ParcelReceipt, signature: Uint8Array, cr
   return crypto.verify(receipt.store, STORED, signedForm(receipt), signature)
 }
 
-function signedForm({ volume, store, objects }: ParcelReceipt): readonly string[] {
-  return [volume, store, objects.map(({ hash, bytesCount }) => `${hash}/${bytesCount}`).join()]
+function signedForm({ volume, store, root }: ParcelReceipt): readonly (string | Uint8Array)[] {
+  return [volume, store, root]
 }

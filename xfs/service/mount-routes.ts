@@ -31,7 +31,10 @@ export const routes = {
     ...common,
     request: {
       ...request,
-      query: z.object({ parts: z.string().describe('INODE-BYTES for each chunk, joined by dots') }),
+      query: z.object({
+        parts: z.string().describe('INODE-BYTES for each chunk, joined by dots'),
+        parcels: z.string().optional().describe('1 if the mount can commit chunks that share a receipt'),
+      }),
     },
   }),
 }

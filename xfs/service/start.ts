@@ -5,6 +5,7 @@ import type { Host, PluginCheck, RunningPlugin, VolumeOwners, VolumeStatus } fro
 import { LEARNERS_MAX, replicasOf, RoostError, shape, VOTERS_MAX, type Attributes } from '../../overlay/index.ts'
 import {
   advertiseLeaderless,
+  ParcelQueue,
   ParcelWriter,
   Capabilities,
   CATALOG_FORMAT,
@@ -172,9 +173,11 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const remote = new RemoteArchives(pluginHost)
   const transfers = await Transfers.open({ host: pluginHost, files, archives }, join(pluginHost.dataDir, 'transfers'))
   const members = new Members(pluginHost.trust, pluginHost.runtime)
-  const mounts = await serveMounts({ ...fileAccess, stores, members }, pluginHost.dataDir)
+  const parcels = new ParcelWriter({ ...fileAccess, stores })
+  const mounts = await serveMounts({ ...fileAccess, stores, members, parcels }, pluginHost.dataDir)
   const s3 = await lazyGateway(pluginHost, {
     ...fileAccess,
+    smallPuts: new ParcelQueue(parcels),
     memberName: (id) => pluginHost.trust.members?.get(id)?.name ?? id,
     makeVolume: (name, member) => files.make({ name }, member),
   })
@@ -209,7 +212,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         spaceRoutes(spaces),
         transferRoutes({ transfers, members, files }),
         archiveRoutes({ self: host.self, archives, remote, transfers, members, files }),
-        treeRoutes({ files, members, parcels: new ParcelWriter({ ...fileAccess, stores }) }),
+        treeRoutes({ files, members, parcels }),
         nameRoutes({ files, temporaryUrls, members }),
         s3Routes(s3),
         mounts.app,

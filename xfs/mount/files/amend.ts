@@ -47,10 +47,13 @@ export async function amend(
 
 /** Removes as many pieces as fit in one change. */
 function takePlaced(pieces: Piece[]): Attested & { readonly pieces: readonly number[] } {
-  const stores = new Set(pieces.slice(0, ATTESTED_COUNT_MAX).flatMap(([, object]) => [...object.stores.keys()]))
+  const objects = pieces.slice(0, ATTESTED_COUNT_MAX).map(([, object]) => object)
+  const stores = new Set(objects.flatMap((object) => [...object.stores.keys()]))
+  // A proof is as large as several signatures.
+  const countMax = objects.filter(({ proof }) => proof).length > 1 ? ATTESTED_COUNT_MAX / 2 : ATTESTED_COUNT_MAX
   const taken = pieces.splice(
     0,
-    stores.size <= BLOCK_STORES_COUNT_MAX ? ATTESTED_COUNT_MAX : BLOCK_STORES_COUNT_MAX / COPIES_COUNT_MAX,
+    stores.size <= BLOCK_STORES_COUNT_MAX ? countMax : BLOCK_STORES_COUNT_MAX / COPIES_COUNT_MAX,
   )
   return { pieces: taken.map(([index]) => index), ...attestedOf(taken.map(([, object]) => object)) }
 }

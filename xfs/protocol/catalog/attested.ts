@@ -1,5 +1,7 @@
 import { RoostError, type Crypto, type PeerId } from '../../../overlay/index.ts'
 import { isAcknowledged, ENCRYPTION_OVERHEAD_BYTES } from '../objects.ts'
+import { rootOfProof } from '../parcel-tree.ts'
+import { isParcelSigned } from '../parcel.ts'
 import type { Attested } from './messages.ts'
 import type { Volume } from './rows.ts'
 
@@ -9,9 +11,9 @@ import type { Volume } from './rows.ts'
  * `Collector`). Only the catalog itself can set `isVerified`, because no message has that field.
  */
 export function requireAttested(
-  { stores, extents, signatures = [], isVerified }: Attested & { readonly isVerified?: true },
+  { stores, extents, signatures = [], proofs, isVerified }: Attested & { readonly isVerified?: true },
   { id: volume, quorumCount: advertisedCount, lowered, keyId, isAttested, isQuorumAuto }: Volume,
-  crypto: Pick<Crypto, 'verify'>,
+  crypto: Pick<Crypto, 'verify' | 'hash'>,
 ): void {
   for (const [index, { hash, bytes, stores: places }] of extents.entries()) {
     // The leader has decided that fewer receipts are enough, trusting that those given are checked here.
@@ -22,9 +24,14 @@ export function requireAttested(
       throw new RoostError('USAGE', `each object must be on ${quorumCount} stores before it can be added to a file`)
     if (hash === '' || !isAttested || isVerified) continue
     const object = { volume, hash, bytesCount: bytes + (keyId ? ENCRYPTION_OVERHEAD_BYTES : 0) }
+    const root = proofs?.[index]?.length ? rootOfProof(object, proofs[index], crypto) : undefined
+    const hasSigned = (store: PeerId, signature: Uint8Array): boolean =>
+      root
+        ? isParcelSigned({ volume, store, root }, signature, crypto)
+        : isAcknowledged({ ...object, store, signature }, crypto)
     const signers = places.slice(0, quorumCount).flatMap((place, at) => {
       const [store, signature] = [stores[place]!, signatures[index]?.[at]]
-      return signature && isAcknowledged({ ...object, store, signature }, crypto) ? [store] : []
+      return signature && hasSigned(store, signature) ? [store] : []
     })
     if (new Set(signers).size < quorumCount)
       throw new RoostError('SIGNATURE_INVALID', `fewer than ${quorumCount} stores have signed for object ${hash}`)

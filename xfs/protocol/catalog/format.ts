@@ -1,4 +1,5 @@
 import { RoostError } from '../../../overlay/index.ts'
+import { receiptsIn } from './fence.ts'
 import type { CatalogCommand } from './messages.ts'
 import type { MountChange } from './mount-messages.ts'
 import type { Volume } from './rows.ts'
@@ -55,7 +56,7 @@ export function formatOf(command: CatalogCommand): number {
     return HISTORY_FORMAT
   if (command.type === 'purge-trash' || command.type === 'release-trash') return LINEAGE_FORMAT
   if (command.type === 'merge' || command.type === 'begin-merge' || command.type === 'end-merge') return MERGE_FORMAT
-  if (command.type === 'write-files') return PARCEL_FORMAT
+  if (command.type === 'write-files' || receiptsIn(command).some((one) => 'proofs' in one)) return PARCEL_FORMAT
   if (command.type === 'archive' || command.type === 'unarchive') return ARCHIVE_FORMAT
   if (command.type === 'dissolve') return DISSOLVE_FORMAT
   if (command.type === 'borrow' && command.renewal) return 5

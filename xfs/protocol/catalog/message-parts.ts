@@ -1,4 +1,5 @@
 import { shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
+import { PROOF_BYTES_MAX } from '../parcel-tree.ts'
 import { COPIES_COUNT_MAX } from './policy.ts'
 import { BLOCK_EXTENTS_COUNT, extents, type Extent } from './rows.ts'
 
@@ -34,12 +35,15 @@ export const ATTESTED_COUNT_MAX = 64
 export const attested = {
   ...located,
   signatures: shape.optional(shape.list(shape.list(shape.bytes(64), COPIES_COUNT_MAX), ATTESTED_COUNT_MAX)),
+  /** If an extent has a proof that is not empty, its signatures are those of a parcel; see ../parcel-tree.ts. */
+  proofs: shape.optional(shape.list(shape.bytes(PROOF_BYTES_MAX), ATTESTED_COUNT_MAX)),
   /** The volume's fence before the objects were stored; see fence.ts. */
   fence: shape.optional(number),
 }
 export interface Attested extends Located {
   readonly fence?: number
   readonly signatures?: readonly (readonly Uint8Array[])[]
+  readonly proofs?: readonly Uint8Array[]
 }
 /** Signed extents with the index of each chunk in the file. */
 export const placed = { pieces: shape.list(number, BLOCK_EXTENTS_COUNT), ...attested }

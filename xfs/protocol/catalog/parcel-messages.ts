@@ -1,5 +1,6 @@
 import { shape } from '../../../overlay/index.ts'
 import { PARCELLED_BYTES_MAX, PARCELLED_COUNT_MAX } from '../parcel.ts'
+import { noteShape } from './bucket/index.ts'
 import { PATH_CHARS_MAX } from './message-parts.ts'
 import { COPIES_COUNT_MAX } from './policy.ts'
 import { hash } from './rows.ts'
@@ -24,6 +25,8 @@ export const parcelCommands = {
         modifiedMs: number,
         sizeBytes: shape.integer(0, PARCELLED_BYTES_MAX),
         hash,
+        /** Makes it an S3 key, which is written as `put-key` would. The path is the key after a slash. */
+        note: shape.optional(noteShape),
       }),
       PARCELLED_COUNT_MAX,
     ),

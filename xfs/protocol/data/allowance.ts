@@ -29,6 +29,7 @@ const RELINKING: ReadonlySet<CatalogCommand['type']> = new Set([
   'batch',
   'mount-batch',
   'put-key',
+  'write-files',
   'undelete',
 ])
 

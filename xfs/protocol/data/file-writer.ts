@@ -6,7 +6,7 @@ import {
   type AbortSignalLike,
   type PeerId,
 } from '../../../overlay/index.ts'
-import type { ParcelledObject } from '../parcel.ts'
+import type { ParcelledObject } from '../parcel-tree.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, ORPHAN_MS, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
 import { preferHolders, rankStores, rankStripedStores, type StoreOffer } from '../placement.ts'
@@ -98,6 +98,8 @@ export interface StoredObject {
   readonly hash: string
   readonly bytes: number
   readonly stores: ReadonlyMap<PeerId, Uint8Array>
+  /** Set if the signatures are those of a parcel that held the object. */
+  readonly proof?: Uint8Array | undefined
   /** The volume's fence before the upload; see catalog/fence.ts. */
   readonly fence?: number | undefined
 }
@@ -493,7 +495,8 @@ export function attestedOf(objects: readonly StoredObject[]): Attested {
   }))
   const fence = Math.min(...objects.map((object) => (object.hash === '' ? Infinity : (object.fence ?? 0))))
   const signatures = objects.map((object) => [...object.stores.values()])
-  return { stores, extents, signatures, ...(fence > 0 && fence < Infinity && { fence }) }
+  const proofs = objects.some(({ proof }) => proof) && objects.map(({ proof }) => proof ?? new Uint8Array())
+  return { stores, extents, signatures, ...(proofs && { proofs }), ...(fence > 0 && fence < Infinity && { fence }) }
 }
 
 function quorumError(

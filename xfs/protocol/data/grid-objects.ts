@@ -1,4 +1,5 @@
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { ParcelTree } from '../parcel-tree.ts'
 import { isParcelSigned } from '../parcel.ts'
 import { isAcknowledged, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
@@ -76,7 +77,8 @@ export class GridObjects implements Objects {
     const request = { method: 'put', name: { volume, hash: objects[0]!.hash }, capability, isParcel: true } as const
     if (store === host.self) return own.answer(store, request, { body: bytes })
     const signature = await ask(store, request, bytes, options)
-    if (isParcelSigned({ volume, store, objects }, signature, host.runtime.crypto)) return signature
+    const { root } = new ParcelTree(objects, host.runtime.crypto)
+    if (isParcelSigned({ volume, store, root }, signature, host.runtime.crypto)) return signature
     throw new RoostError('SIGNATURE_INVALID', `store ${store} sent an invalid acknowledgement for a parcel`)
   }
 

@@ -1,3 +1,4 @@
+export { ParcelQueue } from './parcel-queue.ts'
 export { ParcelWriter, type ParcelOutcome, type SmallFile } from './parcel-writer.ts'
 export { Capabilities } from './capabilities.ts'
 export { RepairLoop } from './repair-loop.ts'

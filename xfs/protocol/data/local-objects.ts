@@ -1,5 +1,6 @@
 import { concat } from 'uint8arrays/concat'
 import { free, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { ParcelTree } from '../parcel-tree.ts'
 import { signParcel, unpackParcel } from '../parcel.ts'
 import { acknowledge, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
@@ -85,7 +86,8 @@ export class LocalObjects {
     )
     const failure = outcomes.find((outcome) => outcome.status === 'rejected')
     if (failure) throw failure.reason
-    return signParcel({ volume, store: host.self, objects: parts }, host.runtime.crypto)
+    const { crypto } = host.runtime
+    return signParcel({ volume, store: host.self, root: new ParcelTree(parts, crypto).root }, crypto)
   }
 
   /** Returns the node whose capability a reader may use. */

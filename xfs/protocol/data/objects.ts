@@ -1,5 +1,5 @@
 import { RoostError, type AbortSignalLike, type PeerId, type Plain } from '../../../overlay/index.ts'
-import type { ParcelledObject } from '../parcel.ts'
+import type { ParcelledObject } from '../parcel-tree.ts'
 import type { Acknowledgement, ObjectName, VolumeId } from '../objects.ts'
 
 /** Accesses objects on any node. Requests to this node bypass the network. */

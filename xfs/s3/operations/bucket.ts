@@ -136,6 +136,13 @@ export class Bucket {
     return entry
   }
 
+  /** Writes the request's key together with others. Returns false if it must be stored and committed by itself. */
+  async putSmall(bytes: Uint8Array, { note, modifiedMs }: Pick<Put, 'note' | 'modifiedMs'>): Promise<boolean> {
+    const { grid, key } = this.#call
+    const time = modifiedMs ?? Math.floor(grid.host.runtime.wallMs)
+    return grid.smallPuts.write(this.volume, { path: `/${key}`, mode: 0o644, modifiedMs: time, bytes, note })
+  }
+
   async root(): Promise<Entry> {
     return (await this.volume.query('entry', { type: 'look', place: { path: '/' }, isLink: false })).entry
   }

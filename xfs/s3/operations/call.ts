@@ -1,5 +1,5 @@
 import type { AbortSignalLike } from '../../../overlay/index.ts'
-import type { DataHost, FileReader, FileWriter, Member, Volumes } from '../../protocol/index.ts'
+import type { DataHost, FileReader, FileWriter, Member, ParcelQueue, Volumes } from '../../protocol/index.ts'
 import type { Body, S3Request, XmlFields } from '../wire/index.ts'
 
 /** The parts of the file plugin that the gateway uses. */
@@ -8,6 +8,7 @@ export interface Grid {
   readonly volumes: Volumes
   readonly reader: FileReader
   readonly writer: FileWriter
+  readonly smallPuts: ParcelQueue
   /** Returns a member's name, or the id if the name is unknown. */
   memberName(id: string): string
   /** Creates a volume with the default policy. */

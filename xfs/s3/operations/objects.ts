@@ -7,7 +7,7 @@ import {
   type HeaderOf,
 } from '../../../lib/http/index.ts'
 import { free, type AbortSignalLike } from '../../../overlay/index.ts'
-import { OBJECT_BYTES_MAX, PARTS_COUNT_MAX, type OpenFile } from '../../protocol/index.ts'
+import { OBJECT_BYTES_MAX, PARCELLED_BYTES_MAX, PARTS_COUNT_MAX, type OpenFile } from '../../protocol/index.ts'
 import { algorithmNamed, Body, parseCopySource, parseInteger, S3Error, type Checksum } from '../wire/index.ts'
 import { Bucket, preconditionFailed, type S3Object } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
@@ -91,9 +91,16 @@ export async function putObject(call: Call): Promise<Reply> {
   // For a small object, the check would cost as much as the write.
   if ((body.sizeBytes ?? Infinity) > OBJECT_BYTES_MAX)
     await bucket.volume.query('done', { type: 'key-writable', key, sizeBytes: body.sizeBytes ?? 0 })
-  const stored = await bucket.store(body.read())
-  const note = bucket.noteOf(body.md5, { headers, checksum: body.checksum })
-  await bucket.put({ note, ...stored, ...condition, ...modificationTimeOf(headers) })
+  const fields = () => ({
+    note: bucket.noteOf(body.md5, { headers, checksum: body.checksum }),
+    ...modificationTimeOf(headers),
+  })
+  const isSmall = (body.sizeBytes ?? Infinity) <= PARCELLED_BYTES_MAX && condition.ifVersion === undefined
+  const bytes = isSmall ? await body.bytes() : undefined
+  if (!bytes || !(await bucket.putSmall(bytes, fields()))) {
+    const stored = await bucket.store(bytes ? ReadableStream.from([bytes]) : body.read())
+    await bucket.put({ ...fields(), ...stored, ...condition })
+  }
   return { headers: { etag: `"${body.md5}"`, ...checksumHeaders(body.checksum) } }
 }
 

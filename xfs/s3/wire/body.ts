@@ -77,6 +77,17 @@ export class Body {
     if (algorithm === this.algorithm) this.#requireMatch(`x-amz-checksum-${algorithm}`, this.checksum.value)
   }
 
+  /** Buffers a body whose declared size the caller has checked. */
+  async bytes(): Promise<Uint8Array> {
+    const whole = new Uint8Array(this.sizeBytes ?? 0)
+    let at = 0
+    for await (const bytes of this.read()) {
+      whole.set(bytes, at)
+      at += bytes.length
+    }
+    return whole
+  }
+
   /** Buffers an XML document. */
   async text(algorithm?: null): Promise<string> {
     const parts: Buffer[] = []

@@ -27,6 +27,8 @@ import {
   type MountCall,
   type MountChange,
   type MountedVolume,
+  type ParcelWriter,
+  type StoredObject,
   type UploadedChunk,
   type VolumeInfo,
 } from '../../protocol/index.ts'
@@ -48,6 +50,7 @@ const UPGRADE = { intervalMs: 30_000, volumesCountMax: 256 } as const
 export interface MountDependencies extends Omit<FilesDependencies, 'host'> {
   readonly host: Pick<DataHost, 'runtime' | 'trust' | 'quotas' | 'sleep' | 'log'>
   readonly members: Members
+  readonly parcels: ParcelWriter
 }
 
 type RouteContext = Context<RouteBindings>
@@ -116,29 +119,43 @@ async function setAccess(
 }
 
 export async function storeChunks(dependencies: MountDependencies, context: RouteContext): Promise<Response> {
-  const { writer, stores } = dependencies
+  const { writer, stores, parcels } = dependencies
   const volume = sessionOf(dependencies, context)
   const parts = parseParts(context.req.query('parts') ?? '')
   const body = await readExactly(
     context,
     parts.reduce((sum, { length }) => sum + length, 0),
   )
-  const [offers, ending] = [await stores.matching((await volume.known()).where).offers(), new AbortController()]
   let at = 0
+  const chunks = parts.map(({ length }) => (parts.length === 1 ? body : body.subarray(at, (at += length))))
+  // A striped volume chooses a file's stores by this name.
+  const paths = parts.map(({ inode }) => `#${inode}`)
+  const [offers, ending] = [await stores.matching((await volume.known()).where).offers(), new AbortController()]
+  const storeAlone = async (chunk: Uint8Array, path: string): Promise<StoredObject> => {
+    const bytes = chunk === body ? body : new Uint8Array(chunk)
+    const upload = await writer.begin(volume, bytes, { path, offers, signal: ending.signal })
+    Promise.all([upload.enough, upload.all]).then(
+      () => free(bytes),
+      () => {},
+    )
+    await writer.settle([upload])
+    return upload
+  }
   try {
-    const begun = parts.map(async ({ inode, length }) => {
-      const bytes = parts.length === 1 ? body : new Uint8Array(body.subarray(at, (at += length)))
-      // A striped volume chooses a file's stores by this name.
-      const upload = await writer.begin(volume, bytes, { path: `#${inode}`, offers, signal: ending.signal })
-      Promise.all([upload.enough, upload.all]).then(
-        () => free(bytes),
-        () => {},
-      )
-      return upload
-    })
-    const uploads = await writer.settle(await Promise.all(begun))
+    // A mount of an older release would drop the proofs.
+    const mayParcel = context.req.query('parcels') === '1'
+    const parcelled = mayParcel ? await parcels.store(volume, chunks, { path: paths[0]!, signal: ending.signal }) : []
+    const objects = await Promise.all(
+      chunks.map((chunk, index) => parcelled[index] ?? storeAlone(chunk, paths[index]!)),
+    )
     return encoded(
-      uploads.map(({ hash, bytes, stores: kept, fence }): UploadedChunk => ({ hash, bytes, fence, stores: [...kept] })),
+      objects.map(({ hash, bytes, stores: kept, fence, proof }): UploadedChunk => ({
+        hash,
+        bytes,
+        fence,
+        proof,
+        stores: [...kept],
+      })),
     )
   } catch (thrown) {
     ending.abort()

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { weigh } from '../../../../overlay/replica/model/plain.ts'
 import { COMMAND_WEIGHT_MAX } from '../../../../overlay/replica/model/entry.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_STORES_COUNT_MAX, COPIES_COUNT_MAX } from '../../../../xfs/protocol/catalog/index.ts'
+import { ParcelTree } from '../../../../xfs/protocol/parcel-tree.ts'
 import { signParcel } from '../../../../xfs/protocol/parcel.ts'
 import { acknowledge } from '../../../../xfs/protocol/index.ts'
 import { cryptoOf, CatalogFixture, MIB, OTHER, OWNER, STORE } from './catalog-fixture.ts'
@@ -24,6 +25,22 @@ test.each([
   const amend = { ...file, type: 'amend', keptBytes: 0, ifVersion: 0, pieces: [0] } as const
   for (const command of [file, amend, { type: 'stage' }, { type: 'draft', pieces: [0] }] as const)
     expect(() => attested().execute({ ...command, stores, extents, signatures: [signed] })).toThrow('have signed')
+})
+
+test.each([2, 3, 7, 256])('the receipt for a parcel of %i objects counts only with the right proof', (count) => {
+  const objects = Array.from({ length: count }, (_, at) => ({ hash: String(at).padStart(64, '0'), bytesCount: MIB }))
+  const [tree, stores] = [new ParcelTree(objects, cryptoOf(STORE)), [STORE, OTHER]]
+  const signed = stores.map((store) =>
+    signParcel({ volume: 'home-000000000000', store, root: tree.root }, cryptoOf(store)),
+  )
+  const fixture = attested()
+  const write = (of: string, proof: Uint8Array) => () =>
+    fixture.execute({ ...file, stores, extents: [{ ...extents[0]!, hash: of }], signatures: [signed], proofs: [proof] })
+  for (const [at, object] of objects.entries()) expect(write(object.hash, tree.proofOf(at))).not.toThrow()
+  expect(write(hash, tree.proofOf(0))).toThrow('have signed')
+  for (const proof of [tree.proofOf(1), tree.proofOf(0).subarray(1), new Uint8Array()])
+    expect(write(objects[0]!.hash, proof)).toThrow('have signed')
+  expect(fixture.catalog.volume?.format).toBe(6)
 })
 
 test('only catalog replicas can declare a copy lost', () => {
@@ -62,7 +79,10 @@ test('the largest batch of signed extents fits in one command', () => {
 
 const parcelReceipt = (store: string, bytesCount = 5) => ({
   store,
-  signature: signParcel({ volume: 'home-000000000000', store, objects: [{ hash, bytesCount }] }, cryptoOf(store)),
+  signature: signParcel(
+    { volume: 'home-000000000000', store, root: new ParcelTree([{ hash, bytesCount }], cryptoOf(store)).root },
+    cryptoOf(store),
+  ),
 })
 const parcelled = {
   type: 'write-files',

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Abort } from '../../../../overlay/index.ts'
 import { VOLUME } from '../../../../sim/files/index.ts'
 import { packParcel, unpackParcel } from '../../../../xfs/protocol/parcel.ts'
-import { ParcelWriter, type SmallFile } from '../../../../xfs/protocol/index.ts'
+import { attestedOf, ParcelQueue, ParcelWriter, type SmallFile } from '../../../../xfs/protocol/index.ts'
 import { VolumeFixture } from './volume-fixture.ts'
 
 const fileOf = (path: string, text = path): SmallFile => ({
@@ -58,6 +58,61 @@ test('no file is committed with receipts from before a fence', async () => {
   const { self, volumes } = fixture.grid.daemons[1]!
   await fixture.do(() => volumes.of(VOLUME).execute('fenced', { type: 'fence', id, by: self, atMs: 1 }))
   expect(await write(fixture, many(2))).toEqual([{}, {}])
+})
+
+test('concurrent keys share parcels, get their directories and notes, and fail one by one', async () => {
+  const fixture = await VolumeFixture.begin()
+  await fixture.write('/file')
+  const keys = [...many(100, '/a/b/'), fileOf('/file/below')].map((file) => ({ ...file, note: { tag: file.path } }))
+  const before = fixture.simulation.counts.sent
+  const written = await fixture.do(({ parts, writer, volume }) => {
+    const queue = new ParcelQueue(new ParcelWriter({ ...parts, writer }))
+    return Promise.all(keys.map((key) => queue.write(volume, key)))
+  })
+  expect(written).toEqual([...Array(100).fill(true), false])
+  expect(fixture.simulation.counts.sent - before).toBeLessThan(keys.length)
+  expect(await read(fixture, '/a/b/99')).toBe('/a/b/99')
+  const opened = await fixture.do(({ volume }) => volume.query('file', { type: 'open-key', key: 'a/b/7' }))
+  expect(opened).toMatchObject({ note: { tag: '/a/b/7' }, entry: { modifiedMs: 5 } })
+})
+
+const store = (fixture: VolumeFixture, chunks: readonly Uint8Array[]) =>
+  fixture.do(({ parts, writer, volume }) =>
+    new ParcelWriter({ ...parts, writer }).store(volume, chunks, { path: '#1', signal: new Abort() }),
+  )
+const commit = (fixture: VolumeFixture, path: string, object) =>
+  fixture.do(({ volume }) =>
+    volume.execute('entry', {
+      type: 'write',
+      place: { path },
+      mode: 0o644,
+      sizeBytes: object.bytes,
+      ...attestedOf([object]),
+    }),
+  )
+
+test('chunks share a receipt, which counts for each of them in any command, even after a fence', async () => {
+  const fixture = await VolumeFixture.begin()
+  const texts = ['one', 'two', 'one', 'four', 'five']
+  const objects = await store(fixture, [...texts.map((text) => Buffer.from(text)), Buffer.alloc(200_000, 1)])
+  expect(objects.pop()).toBeUndefined()
+  expect(new Set(objects.map((object) => [...object!.stores.values()].join())).size).toBe(1)
+  const { id } = await fixture.do(({ volume }) => volume.info())
+  const { self, volumes } = fixture.grid.daemons[1]!
+  for (const [at, text] of texts.entries()) {
+    if (at === 3) await fixture.do(() => volumes.of(VOLUME).execute('fenced', { type: 'fence', id, by: self, atMs: 1 }))
+    await commit(fixture, `/${at}`, objects[at])
+    expect(await read(fixture, `/${at}`)).toBe(text)
+  }
+  expect(fixture.grid.underReplicated).toBeUndefined()
+})
+
+test('a chunk that extends a parcelled one is left to be sent as an append', async () => {
+  const fixture = await VolumeFixture.begin()
+  const [log, others] = [Buffer.alloc(20_000, 1), [Buffer.from('a'), Buffer.from('b')]]
+  const stored = async (first: Uint8Array) => (await store(fixture, [first, ...others])).map(Boolean)
+  expect(await stored(log.subarray(0, 10_000))).toEqual([true, true, true])
+  expect(await stored(log)).toEqual([false, true, true])
 })
 
 test('small files are read together, except those that have changed or are large', async () => {
