@@ -1,7 +1,7 @@
 /**
- * A reader accepts a backup only from a node that the unit's worker has chosen. A worker that has left the grid can
- * choose no other, so a holder that leaves in turn signs its backups over to the next one. The receipts form a chain that
- * starts with the worker's.
+ * A reader accepts a backup only from a node that the unit's worker has chosen. A worker that has left the grid or
+ * deleted the results can choose no other, so a holder that cannot keep them signs its backups over to the next one.
+ * The receipts form a chain that starts with the worker's.
  */
 import { open } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
@@ -36,7 +36,7 @@ interface Dependencies {
   readonly store: BackupStore
 }
 
-/** Moves the backups of workers that have left the grid from one holder to the next. */
+/** Moves the only copies of results from one holder to the next. */
 export class BackupHandover {
   readonly #dependencies: Dependencies
 
@@ -44,10 +44,12 @@ export class BackupHandover {
     this.#dependencies = dependencies
   }
 
-  /** Lists the backups on this node whose workers have left. */
-  async listOrphans(): Promise<StoredBackup[]> {
+  /** Lists the backups on this node whose workers have left, or have deleted the results. */
+  async listOnlyCopies(): Promise<StoredBackup[]> {
     const { host, store } = this.#dependencies
-    return (await store.find(() => true)).filter(({ node }) => host.groups.recovery?.isGivenUp(node))
+    return (await store.find(() => true)).filter(
+      (one) => store.isOnlyCopy(one) || host.groups.recovery?.isGivenUp(one.node),
+    )
   }
 
   /** Copies a backup to a node that stays, and keeps this node's copy. Throws if no node stores it. */
@@ -56,7 +58,7 @@ export class BackupHandover {
     const holders = nodes
       .list()
       .filter(({ id, state }) => id !== self && state === 'alive' && !groups.recovery?.retiring.has(id))
-      .filter((node) => !isEphemeral(node))
+      .filter((node) => node.id !== backup.node && !isEphemeral(node))
       .sort((one, other) => compareAvailability(availabilityOf(one), availabilityOf(other)))
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
     for (const { id, name } of holders.slice(0, HOLDERS_TRIED_MAX))
@@ -75,9 +77,7 @@ export class BackupHandover {
     const { unitId, offset, data, totalBytes } = part
     const jobId = submittedIdOf(unitId)
     const isEntitled =
-      host.groups.recovery?.isGivenUp(node) &&
-      chain.at(-2)?.holder === sender &&
-      isChainTo(host.self, chain, { jobId, node }, host.runtime.crypto)
+      chain.at(-2)?.holder === sender && isChainTo(host.self, chain, { jobId, node }, host.runtime.crypto)
     if (!isEntitled) throw new RoostError('DENIED', `the sender may not hand over the backup of unit ${unitId}`)
     if (crc32(data) !== crc)
       throw new RoostError('TRANSFER_FAILED', `the backup of unit ${unitId} has a wrong checksum`)
@@ -86,7 +86,7 @@ export class BackupHandover {
     const receipt = new Uint8Array(Buffer.from(chain[0]!.receipt, 'hex'))
     if (!isHeld) await store.put(node, { keepMs, parts: [{ ...part, receipt }] })
     if (offset + data.length < totalBytes) return
-    await store.sync(node, unitId)
+    await store.markOnlyCopies(node, [unitId])
     await store.keepChain(node, jobId, chain)
   }
 

@@ -132,14 +132,18 @@ export class BackupReceiver {
 
   async #write(node: PeerId, offer: BackupOffer, arrival: Arrival, signal: AbortSignal): Promise<void> {
     const { store } = this.#dependencies
-    const { unitId, keepMs, receipt, whole, bytes: totalBytes } = offer
+    const { unitId, keepMs, receipt, whole, isLastResort = false, bytes: totalBytes } = offer
     if (whole && crc32(whole.data) !== whole.crc) throw new RoostError('TRANSFER_FAILED', 'its checksum is wrong')
     using stalled = setTimeout(() => arrival.failure.abort(), STALLED_MS)
     let [syncing, syncedBytes] = [Promise.resolve(), 0]
     for await (const data of whole ? [whole.data] : this.#fetch(node, unitId, signal)) {
       signal.throwIfAborted()
       stalled.refresh()
-      await store.put(node, { keepMs, parts: [{ unitId, totalBytes, receipt, data, offset: arrival.writtenBytes }] })
+      await store.put(node, {
+        keepMs,
+        isLastResort,
+        parts: [{ unitId, totalBytes, receipt, data, offset: arrival.writtenBytes }],
+      })
       arrival.writtenBytes += data.length
       arrival.change.resolve()
       arrival.change = Promise.withResolvers()

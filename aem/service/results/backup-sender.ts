@@ -55,6 +55,8 @@ export interface BackupSenderDependencies {
 interface Pending {
   readonly order: UnitOrder
   readonly backup: PackedBackup
+  /** Whether it may displace the only copies of older results. */
+  readonly isLastResort?: boolean
   triesCount: number
   dueMs: number
   /** Set while the backup is being sent. */
@@ -98,13 +100,13 @@ export class BackupSender {
   }
 
   /** Sends a backup in place of any earlier one of its unit, without retries. Throws if no node stores it. */
-  async sendNow(order: UnitOrder, backup: PackedBackup): Promise<void> {
+  async sendNow(order: UnitOrder, backup: PackedBackup, { isLastResort = false } = {}): Promise<void> {
     for (const earlier of this.#pending) {
       if (earlier.order.unitId !== order.unitId) continue
       await earlier.sending
       this.#pending.delete(earlier)
     }
-    const pending: Pending = { order, backup, triesCount: 0, dueMs: Infinity }
+    const pending: Pending = { order, backup, isLastResort, triesCount: 0, dueMs: Infinity }
     this.#pending.add(pending)
     const delivery = this.#deliver([pending])
     pending.sending = delivery.catch(() => {})
@@ -252,6 +254,7 @@ export class BackupSender {
       keepMs: Math.floor(keepMs),
       receipt: host.runtime.crypto.sign(RECEIPT_CONTEXT, [submittedIdOf(order.jobId), replica]),
       isComplete: backup.isComplete,
+      ...(pending.isLastResort && { isLastResort: true }),
       // A backup only names a log that was redirected into a volume.
       ...(!order.mounts && { logs: backup.logs }),
       ...(data && { whole: { data, crc: crc32(data) } }),
@@ -279,7 +282,8 @@ export class BackupSender {
     let bytes = 0
     const post = async (): Promise<void> => {
       const late = AbortSignal.timeout(Math.ceil(REQUEST_MS + bytes / SLOW_BYTES_PER_MS))
-      const batch = { keepMs: Math.floor(keepMs), parts: parts.splice(0) }
+      const isLastResort = group.every((one) => one.isLastResort)
+      const batch = { keepMs: Math.floor(keepMs), ...(isLastResort && { isLastResort }), parts: parts.splice(0) }
       bytes = 0
       const request = cborRequest(batch, AbortSignal.any([late, this.#stopped.signal]))
       await (await controllers.ask(replica, '/result-backups', request)).body?.cancel()

@@ -5,19 +5,20 @@ import { StateFile, syncDirectory } from '../../../lib/common/disk/index.ts'
 import { RoostError, shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
 import { diskError } from '../../data/disk/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
-import { parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
+import { HANDOVER_MS_MAX, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
+import { chooseVictims, costOf, totalCostOf, type Candidates } from './backup-victims.ts'
 import { receiptChain, type ReceiptChain } from './receipts.ts'
 
 /** The most data in one request, which must stay below the API's limit on a request body. */
 export const BATCH_BYTES_MAX = 4 * 1024 ** 2
 export const BATCH_PARTS_MAX = 500
-/** The least that a backup counts towards the size limit, which therefore also limits their number. */
-const BACKUP_BYTES_MIN = 64 * 1024
 /** Backups never take the last of a disk, which job logs need. */
 const FREE_BYTES_MIN = 256 * 1024 ** 2
 /** How long an unfinished upload is kept. */
 const PARTIAL_MS_MAX = 3_600_000
 const CHAIN_SUFFIX = '.chain'
+/** An empty file of this name marks a backup as the only copy of its results. */
+const MARK_NAME = /^([^/]+)\/([^-]+)-(\d+)\.only$/
 
 const storedChain = shape.record({ chain: receiptChain })
 
@@ -25,6 +26,8 @@ const storedChain = shape.record({ chain: receiptChain })
 export const backupBatch = shape.record({
   /** How long the sender keeps the units itself. */
   keepMs: shape.integer(),
+  /** Set if the sender must delete the results, and no node has had room for them. */
+  isLastResort: shape.optional(shape.boolean),
   parts: shape.list(
     shape.record({
       unitId: shape.text(64),
@@ -57,18 +60,22 @@ export interface BackupStoreOptions {
   readonly bytesMax: number
   readonly keepMs: number
   wallMs(): number
+  /** Called before an only copy is removed to make room. */
+  onLoss?(backup: StoredBackup): void
 }
 
 /**
  * Stores the backups of units that ran on other nodes, in one directory for each sender. A file's name holds all that
  * the store needs to know about it. Readers name the node that the job's log shows, so no other node can plant a
  * backup. When the store is full, the sender that uses the most loses its oldest backups.
+ *
+ * A backup whose worker has deleted the results is an *only copy*. It gives way only to results that would otherwise be
+ * lost themselves, and only after a day. If it never did, full stores would keep workers from accepting jobs.
  */
 export class BackupStore {
   readonly #root: string
   readonly #options: BackupStoreOptions
-  /** Each sender's backups, oldest first. */
-  readonly #senders = new Map<PeerId, { bytes: number; readonly backups: Map<UnitId, StoredBackup> }>()
+  readonly #senders = new Map<PeerId, Sender>()
   /** The `NODE/JOB` pairs that have a file with a chain of receipts. */
   readonly #chains = new Set<string>()
   #loaded: Promise<void> | undefined
@@ -79,13 +86,13 @@ export class BackupStore {
   }
 
   /** Stores parts. A part at offset 0 starts its backup again. Throws `DISK_FULL` if there is no room. */
-  async put(node: PeerId, { parts, keepMs }: BackupBatch): Promise<void> {
+  async put(node: PeerId, { parts, keepMs, isLastResort = false }: BackupBatch): Promise<void> {
     await this.#load()
     try {
       fs.mkdirSync(join(this.#root, node), { recursive: true, mode: 0o700 })
       for (const [at, part] of parts.entries())
-        if (!this.#linkToEqual(node, part, parts[at - 1]))
-          this.#append(node, part, Math.min(keepMs, this.#options.keepMs))
+        if (!this.#linkToEqual(node, part, parts[at - 1], isLastResort))
+          this.#append(node, part, Math.min(keepMs, this.#options.keepMs), isLastResort)
     } catch (thrown) {
       throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
     }
@@ -100,7 +107,7 @@ export class BackupStore {
       const directories = backup.isPartial ? [] : [join(this.#root, node), this.#root]
       await Promise.all([promisify(fs.fsync)(fd).finally(() => fs.closeSync(fd)), ...directories.map(syncDirectory)])
     } catch (thrown) {
-      this.#remove(this.#senders.get(node)?.backups.get(unitId) ?? backup)
+      this.remove(this.#senders.get(node)?.backups.get(unitId) ?? backup)
       throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
     }
   }
@@ -154,7 +161,7 @@ export class BackupStore {
     for (const { backups } of this.#senders.values())
       for (const backup of backups.values()) {
         if (backup.untilMs > nowMs) continue
-        this.#remove(backup)
+        this.remove(backup)
         if (slice.isOver) await slice.next()
       }
     if (this.#chains.size === 0) return
@@ -166,22 +173,70 @@ export class BackupStore {
     }
   }
 
-  /** Removes the oldest backups until the rest fit within a size limit that has been lowered. */
-  async trim(): Promise<void> {
+  /** Applies a lowered size limit. Returns the only copies that do not fit, which the caller must move or remove. */
+  async trim(): Promise<StoredBackup[]> {
     await this.#load()
+    const rankOf = (backup: StoredBackup): number => Number(this.isOnlyCopy(backup))
+    const best = this.#all().sort((one, other) => rankOf(other) - rankOf(one) || other.untilMs - one.untilMs)
+    const excess: StoredBackup[] = []
     let bytes = 0
-    for (const backup of this.#all().sort((one, other) => other.untilMs - one.untilMs))
-      if ((bytes += costOf(backup)) > this.#options.bytesMax) this.#remove(backup)
+    for (const backup of best) {
+      bytes += costOf(backup)
+      if (bytes <= this.#options.bytesMax) continue
+      if (this.isOnlyCopy(backup)) excess.push(backup)
+      else this.remove(backup)
+    }
+    return excess
+  }
+
+  /** Makes complete backups durable, and protects them as only copies. Throws `DISK_FULL` if one is gone. */
+  async markOnlyCopies(node: PeerId, unitIds: readonly UnitId[]): Promise<void> {
+    await this.#load()
+    const markedMs = Math.floor(this.#options.wallMs())
+    try {
+      for (const unitId of unitIds) {
+        const backup = this.#senders.get(node)?.backups.get(unitId)
+        if (!backup || !this.#isReadable(backup))
+          throw new RoostError('DISK_FULL', `the backup of unit ${unitId} was removed to make room`)
+        if (this.isOnlyCopy(backup)) continue
+        fs.writeFileSync(this.#markPath(backup, markedMs), '', { mode: 0o600 })
+        this.#mark(backup, markedMs)
+      }
+    } catch (thrown) {
+      throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
+    }
+    await Promise.all(unitIds.map((unitId) => this.sync(node, unitId)))
+  }
+
+  isOnlyCopy({ node, unitId }: StoredBackup): boolean {
+    return this.#senders.get(node)?.marks.has(unitId) ?? false
+  }
+
+  remove(backup: StoredBackup): void {
+    fs.rmSync(this.pathOf(backup), { force: true })
+    const sender = this.#senders.get(backup.node)
+    if (!sender?.backups.delete(backup.unitId)) return
+    sender.bytes -= costOf(backup)
+    const markedMs = sender.marks.get(backup.unitId)
+    if (markedMs === undefined) return
+    sender.marks.delete(backup.unitId)
+    sender.markedBytes -= costOf(backup)
+    fs.rmSync(this.#markPath(backup, markedMs), { force: true })
   }
 
   /** Stores a new backup as a hard link if it equals the previous one, which saves an inode and a block. */
-  #linkToEqual(node: PeerId, { unitId, offset, totalBytes, data, receipt }: Part, previous: Part | undefined): boolean {
+  #linkToEqual(
+    node: PeerId,
+    { unitId, offset, totalBytes, data, receipt }: Part,
+    previous: Part | undefined,
+    isLastResort: boolean,
+  ): boolean {
     const backups = this.#senders.get(node)?.backups
     const equal = previous && Buffer.compare(data, previous.data) === 0 && backups?.get(previous.unitId)
     const isWhole = offset === 0 && data.length === totalBytes
     if (!equal || !isWhole || equal.bytes !== totalBytes || backups?.has(unitId) || !parseUnitId(unitId)) return false
     const backup = { ...equal, unitId, receipt: Buffer.from(receipt).toString('hex') }
-    this.#makeRoom(backup, Infinity)
+    this.#makeRoom(backup, Infinity, isLastResort)
     try {
       fs.linkSync(this.pathOf(equal), this.pathOf(backup))
     } catch {
@@ -191,18 +246,16 @@ export class BackupStore {
     return true
   }
 
-  #append(node: PeerId, part: Part, keepMs: number): void {
+  #append(node: PeerId, part: Part, keepMs: number, isLastResort: boolean): void {
     const { unitId, offset, data, totalBytes: bytes } = part
     if (!parseUnitId(unitId)) throw new RoostError('MESSAGE_MALFORMED', 'the backup has an invalid unit id')
     const nowMs = Math.floor(this.#options.wallMs())
     let backup = this.#senders.get(node)?.backups.get(unitId)
     if (offset === 0) {
-      // A backup that can never fit must not cost the smaller one that it would replace.
-      if (backup && bytes <= this.#options.bytesMax) this.#remove(backup)
       const receipt = Buffer.from(part.receipt).toString('hex')
       backup = { node, unitId, receipt, bytes, untilMs: nowMs + PARTIAL_MS_MAX, isPartial: true }
       const { bavail, bsize } = fs.statfsSync(this.#root)
-      this.#makeRoom(backup, bavail * bsize)
+      this.#makeRoom(backup, bavail * bsize, isLastResort)
       this.#add(backup)
     }
     const end = offset + data.length
@@ -215,18 +268,47 @@ export class BackupStore {
     this.#senders.get(node)?.backups.set(unitId, complete)
   }
 
-  #makeRoom(backup: StoredBackup, freeBytes: number): void {
+  /** Removes the backup that a new one replaces, and any others that must go. If it cannot fit, removes none. */
+  #makeRoom(backup: StoredBackup, freeBytes: number, isLastResort: boolean): void {
     const full = (): RoostError => new RoostError('DISK_FULL', `not enough space for a backup of ${backup.bytes} bytes`)
+    const { bytesMax, onLoss } = this.#options
+    const replaced = this.#senders.get(backup.node)?.backups.get(backup.unitId)
     const cost = costOf(backup)
-    if (cost > Math.min(this.#options.bytesMax, freeBytes - FREE_BYTES_MIN)) throw full()
-    const own = this.#senders.get(backup.node)
-    const senders = [...this.#senders.values()]
-    while (senders.reduce((sum, { bytes }) => sum + bytes, cost) > this.#options.bytesMax) {
-      const largest = senders.reduce((one, other) => (other.bytes > one.bytes ? other : one))
-      const [oldest] = (largest.bytes >= (own?.bytes ?? 0) + cost ? largest : own)?.backups.values() ?? []
-      if (!oldest) throw full()
-      this.#remove(oldest)
-    }
+    if (cost > Math.min(bytesMax, freeBytes + (replaced?.bytes ?? 0) - FREE_BYTES_MIN)) throw full()
+    const senders = [...this.#senders]
+    const excess = senders.reduce((sum, [, { bytes }]) => sum + bytes, cost) - bytesMax
+    const victims = new Set(replaced ? [replaced] : [])
+    const neededBytes = (): number => excess - totalCostOf([...victims])
+    const spares = senders.map(([node, sender]) => ({
+      node,
+      bytes: sender.bytes - sender.markedBytes,
+      backups: spareBackupsOf(sender, replaced),
+    }))
+    for (const victim of chooseVictims(spares, backup, neededBytes())) victims.add(victim)
+    const lost = isLastResort ? chooseVictims(this.#oldOnlyCopies(replaced), backup, neededBytes()) : []
+    if (neededBytes() > totalCostOf(lost)) throw full()
+    for (const victim of lost) onLoss?.(victim)
+    for (const victim of [...victims, ...lost]) this.remove(victim)
+  }
+
+  #oldOnlyCopies(except: StoredBackup | undefined): Candidates<StoredBackup>[] {
+    const latestMs = this.#options.wallMs() - HANDOVER_MS_MAX
+    return Array.from(this.#senders, ([node, { backups, marks }]) => {
+      const old = [...backups.values()].filter(
+        (one) => one !== except && (marks.get(one.unitId) ?? Infinity) <= latestMs,
+      )
+      return { node, bytes: totalCostOf(old), backups: old }
+    })
+  }
+
+  #markPath({ node, unitId }: StoredBackup, markedMs: number): string {
+    return `${this.#root}/${node}/${unitId}-${markedMs}.only`
+  }
+
+  #mark(backup: StoredBackup, markedMs: number): void {
+    const sender = this.#senders.get(backup.node)!
+    sender.marks.set(backup.unitId, markedMs)
+    sender.markedBytes += costOf(backup)
   }
 
   #chainFile(name: string): StateFile<ShapeOf<typeof storedChain>> {
@@ -248,16 +330,10 @@ export class BackupStore {
   }
 
   #add(backup: StoredBackup): void {
-    const sender = this.#senders.get(backup.node) ?? { bytes: 0, backups: new Map() }
+    const sender = this.#senders.get(backup.node) ?? { bytes: 0, backups: new Map(), marks: new Map(), markedBytes: 0 }
     sender.backups.set(backup.unitId, backup)
     sender.bytes += costOf(backup)
     this.#senders.set(backup.node, sender)
-  }
-
-  #remove(backup: StoredBackup): void {
-    fs.rmSync(this.pathOf(backup), { force: true })
-    const sender = this.#senders.get(backup.node)
-    if (sender?.backups.delete(backup.unitId)) sender.bytes -= costOf(backup)
   }
 
   /** Reads the directory on first use, so that it does not delay the daemon's start. */
@@ -274,9 +350,27 @@ export class BackupStore {
       return parseUnitId(unitId) && backup.bytes >= 0 && backup.untilMs >= 0 ? [backup] : []
     })
     for (const backup of backups.sort((one, other) => one.untilMs - other.untilMs)) this.#add(backup)
+    for (const name of names) {
+      const [, node = '', unitId = '', markedMs] = MARK_NAME.exec(name) ?? []
+      if (markedMs === undefined) continue
+      const backup = this.#senders.get(node)?.backups.get(unitId)
+      if (backup && !backup.isPartial && !this.isOnlyCopy(backup)) this.#mark(backup, Number(markedMs))
+      else fs.rmSync(join(this.#root, name), { force: true })
+    }
   }
 }
 
-function costOf({ bytes }: StoredBackup): number {
-  return Math.max(bytes, BACKUP_BYTES_MIN)
+interface Sender {
+  bytes: number
+  /** Oldest first. */
+  readonly backups: Map<UnitId, StoredBackup>
+  /** When each of the only copies became one. */
+  readonly marks: Map<UnitId, number>
+  /** The part of `bytes` that the only copies take. */
+  markedBytes: number
+}
+
+/** Yields the backups whose workers still have the results. */
+function* spareBackupsOf({ backups, marks }: Sender, except?: StoredBackup): Generator<StoredBackup, void, void> {
+  for (const backup of backups.values()) if (backup !== except && !marks.has(backup.unitId)) yield backup
 }

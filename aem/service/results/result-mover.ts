@@ -3,9 +3,11 @@ import type { Host, MovedResults } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
 import { listMergedElements, UnitDirectory, type BackEnd } from '../../execution/index.ts'
 import { submittedIdOf, type UnitId } from '../../protocol/index.ts'
+import type { ControllerClient } from '../peers/index.ts'
 import { packUnit } from './backup-file.ts'
 import type { BackupFinder } from './backup-finder.ts'
 import type { BackupHandover } from './backup-handover.ts'
+import { cborRequest, ONLY_COPIES_COUNT_MAX, STALLED_MS } from './backup-offer.ts'
 import type { BackupSender } from './backup-sender.ts'
 
 const UNITS_AT_ONCE = 4
@@ -15,6 +17,7 @@ const WHOLE_BYTES = 2 ** 50
 
 interface ResultMoverDependencies {
   readonly host: Pick<Host, 'self' | 'dataDir'>
+  readonly controllers: Pick<ControllerClient, 'ask'>
   readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf' | 'journals'>
   readonly sender: BackupSender
   readonly finder: BackupFinder
@@ -32,7 +35,7 @@ interface Move {
 
 /**
  * Copies the logs and results of all finished units to other nodes, whatever their size, before this one leaves. That
- * includes the backups that it holds for nodes that have left earlier. The disk limit moves single units.
+ * includes the backups that are the only copies of other nodes' results. The disk limit moves single units.
  */
 export class ResultMover {
   readonly #dependencies: ResultMoverDependencies
@@ -53,7 +56,7 @@ export class ResultMover {
       unitId,
       copy: () => this.#copy(unitId),
     }))
-    const held = (await handover.listOrphans()).map((backup): Move => ({
+    const held = (await handover.listOnlyCopies()).map((backup): Move => ({
       ...backup,
       copy: () => handover.send(backup),
     }))
@@ -67,13 +70,12 @@ export class ResultMover {
     }
   }
 
-  /** Resolves once another node has confirmed that it has everything in a finished unit's directory. */
+  /** Resolves once another node has confirmed that it will keep everything in a finished unit's directory. */
   async handOver(unitId: UnitId): Promise<void> {
-    const { host, finder } = this.#dependencies
     const unitIds = this.unitsIn(unitId)
-    for (const id of unitIds) await this.#copy(id)
-    finder.forget()
-    for (const id of unitIds) await this.#requireCopy({ node: host.self, unitId: id })
+    for (const id of unitIds) await this.#copy(id, { mayDisplace: true })
+    this.#dependencies.finder.forget()
+    await this.#entrust(unitIds)
   }
 
   /** Lists the units whose files are in a unit's directory, which can be an array's journal or hold merged elements. */
@@ -111,21 +113,44 @@ export class ResultMover {
     // A full store makes room for a backup by deleting earlier ones.
     this.#dependencies.finder.forget()
     const copied = [...this.#tried.values()].filter(({ failure }) => failure === undefined)
-    await Promise.all(copied.map((move) => attempt(move, () => this.#requireCopy(move))))
+    await Promise.all(copied.map((move) => attempt(move, () => this.#confirm(move))))
     this.#isMoving = false
   }
 
-  async #copy(unitId: UnitId): Promise<void> {
+  async #copy(unitId: UnitId, { mayDisplace = false } = {}): Promise<void> {
     const { launcher, sender } = this.#dependencies
     const order = launcher.orderOf(unitId)
     if (!order || (sender.isBackedUp(unitId) && (await this.#hasCopy(unitId)))) return
     const backup = await packUnit(order, launcher, WHOLE_BYTES)
-    await sender.sendNow(order, backup)
+    await sender.sendNow(order, backup).catch((thrown: unknown) => {
+      if (!mayDisplace) throw thrown
+      return sender.sendNow(order, backup, { isLastResort: true })
+    })
   }
 
-  async #requireCopy({ node, unitId }: Pick<Move, 'node' | 'unitId'>): Promise<void> {
+  async #confirm({ node, unitId }: Move): Promise<void> {
+    await (node === this.#dependencies.host.self ? this.#entrust([unitId]) : this.#requireHolder(node, unitId))
+  }
+
+  /** Tells the holders of these units' backups that they are about to have the only copies. */
+  async #entrust(unitIds: readonly UnitId[]): Promise<void> {
+    const { host, controllers } = this.#dependencies
+    const holders = await Promise.all(unitIds.map((unitId) => this.#requireHolder(host.self, unitId)))
+    for (const [holder, held] of Map.groupBy(unitIds, (_, at) => holders[at]!))
+      while (held.length > 0) {
+        const request = cborRequest({ unitIds: held.splice(0, ONLY_COPIES_COUNT_MAX) }, AbortSignal.timeout(STALLED_MS))
+        const response = await controllers.ask(holder, '/result-backups/only', request).catch((thrown: unknown) => {
+          // A holder before 0.4 keeps them like any backup.
+          if (asRoostError(thrown).code !== 'ROUTE_NOT_FOUND') throw thrown
+        })
+        await response?.body?.cancel()
+      }
+  }
+
+  async #requireHolder(node: PeerId, unitId: UnitId): Promise<PeerId> {
     const holder = await this.#dependencies.finder.otherReplicaOf(node, unitId)
     if (holder === undefined) throw new RoostError('DISK_FULL', 'no other machine has kept a backup')
+    return holder
   }
 
   async #hasCopy(unitId: UnitId): Promise<boolean> {

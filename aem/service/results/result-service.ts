@@ -11,15 +11,16 @@ import type { FolderService, Piece } from '../folders/index.ts'
 import { packUnit } from './backup-file.ts'
 import { BackupFinder } from './backup-finder.ts'
 import { BackupHandover, handoverPart } from './backup-handover.ts'
-import { backupOffer, backupRead } from './backup-offer.ts'
+import { backupOffer, backupRead, onlyCopies } from './backup-offer.ts'
 import { BackupReceiver } from './backup-receiver.ts'
 import { BackupSender } from './backup-sender.ts'
-import { backupBatch, BackupStore } from './backup-store.ts'
+import { backupBatch, BackupStore, type StoredBackup } from './backup-store.ts'
 import { HeldResults } from './held-results.ts'
 import { inheritResults } from './inherited-results.ts'
 import { LostResults } from './lost-results.ts'
 import { OutputCopies } from './output-copies.ts'
 import { RemoteResults } from './remote-results.ts'
+import { ResultEviction } from './result-eviction.ts'
 import { ResultMover } from './result-mover.ts'
 import { ResultPlans, type ResultPlansDependencies } from './result-plans.ts'
 import { ResultRouter } from './result-router.ts'
@@ -57,6 +58,9 @@ export class ResultService {
   readonly #handover: BackupHandover
   readonly #copies: OutputCopies
   readonly #lost: LostResults
+  readonly #eviction: ResultEviction
+  /** The only copies that a lowered disk limit has no room for. */
+  #excess = new Map<UnitId, StoredBackup>()
 
   constructor(dependencies: ResultServiceDependencies) {
     const { host, launcher, controllers, folders, logGroups, storeBytes, backupBytes, keepMs = KEEP_MS } = dependencies
@@ -67,6 +71,7 @@ export class ResultService {
       },
       keepMs,
       wallMs,
+      onLoss: (backup) => this.#warnOfLoss(backup),
     })
     const likelyHolders = (jobId: JobId): readonly PeerId[] => {
       const origin = logGroups.view(jobId)?.controller ?? controllers.known(jobId) ?? host.self
@@ -94,13 +99,33 @@ export class ResultService {
     this.router = new ResultRouter({ host, controllers, remote, held: this.held, finder: this.finder })
     const running = (): UnitId[] => dependencies.agent.running().map(({ order }) => order.unitId)
     const handover = (this.#handover = new BackupHandover({ host, controllers, store }))
-    this.mover = new ResultMover({ host, launcher, handover, running, sender: this.#sender, finder: this.finder })
+    this.mover = new ResultMover({
+      host,
+      controllers,
+      launcher,
+      handover,
+      running,
+      sender: this.#sender,
+      finder: this.finder,
+    })
+    this.#eviction = new ResultEviction({
+      handOver: async (unitId) => {
+        const backup = this.#excess.get(unitId)
+        if (!backup) throw new RoostError('CONFLICT', 'the backup no longer has to move')
+        await handover.send(backup)
+        store.remove(backup)
+      },
+      onMoved: () => {},
+      nowMs: () => performance.now(),
+      log: host.log,
+    })
   }
 
   /** Removes expired backups and copies of output. */
   async sweep(): Promise<void> {
     this.#copies.sweep()
     await this.#store.sweep()
+    if (this.#excess.size > 0) await this.trim()
   }
 
   isBackedUp(unitId: UnitId): boolean {
@@ -118,10 +143,20 @@ export class ResultService {
     return this.#sender.hasUnsent
   }
 
-  /** Applies a lowered disk limit to the stored backups. */
-  trim(): Promise<void> {
+  /** Applies a lowered disk limit to the stored backups. Only copies move to other nodes in the background. */
+  async trim(): Promise<void> {
     this.#copies.sweep(Infinity)
-    return this.#store.trim()
+    this.#excess = new Map((await this.#store.trim()).map((backup) => [backup.unitId, backup]))
+    this.#eviction.retain(new Set(this.#excess.keys()))
+    for (const [unitId, backup] of this.#excess) {
+      if (this.#eviction.request(unitId) !== 'abandoned') continue
+      this.#warnOfLoss(backup)
+      this.#store.remove(backup)
+    }
+  }
+
+  #warnOfLoss({ unitId: unit, node }: StoredBackup): void {
+    this.#dependencies.host.log.warn({ unit, node }, 'deleting the only copy of results, which no machine has room for')
   }
 
   /** Records and backs up what a unit wrote. Never rejects, because a failure here must not change the unit's outcome. */
@@ -187,7 +222,15 @@ export class ResultService {
 
   /** Stores a part of a backup that its holder hands over before it leaves. */
   async takeOver(request: Request, caller: Caller): Promise<void> {
-    await this.#handover.receive(requirePeer(caller), handoverPart(await readCbor(request), 'handover'))
+    const [sender, part] = [requirePeer(caller), handoverPart(await readCbor(request), 'handover')]
+    // Otherwise two holders could each rely on the other's copy, and remove their own.
+    if (this.#excess.has(part.unitId)) throw new RoostError('DISK_FULL', 'this node has no room for the backup either')
+    await this.#handover.receive(sender, part)
+  }
+
+  /** Protects the backups of units whose results the calling peer is about to delete. */
+  async markOnlyCopies(request: Request, caller: Caller): Promise<void> {
+    await this.#store.markOnlyCopies(requirePeer(caller), onlyCopies(await readCbor(request), 'notice').unitIds)
   }
 
   /** Fetches and stores the backup that a peer offers. */

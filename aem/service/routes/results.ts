@@ -73,9 +73,14 @@ export const routes = {
     responses: json(z.object({}), 'Verified and on disk'),
   }),
   handOverBackup: route('POST /result-backups/handover', {
-    summary: 'Store a backup that the calling node holds for a node that has left (peers only)',
+    summary: 'Store a backup that the calling node holds for another and cannot keep (peers only)',
     access: { callers: ['peer'] },
     responses: json(z.object({}), 'Stored'),
+  }),
+  markOnlyCopies: route('POST /result-backups/only', {
+    summary: 'Protect the backups of units whose results the calling node is about to delete (peers only)',
+    access: { callers: ['peer'] },
+    responses: json(z.object({}), 'On disk'),
   }),
   readBackup: route('POST /result-backups/read', {
     summary: 'Stream a backup (only for the node that it is being offered to)',
@@ -147,6 +152,10 @@ export function resultRoutes({ results }: RouteHandlers) {
     })
     .openapi(routes.handOverBackup, async (context) => {
       await results.takeOver(context.req.raw, context.env.caller)
+      return context.json({}, 200)
+    })
+    .openapi(routes.markOnlyCopies, async (context) => {
+      await results.markOnlyCopies(context.req.raw, context.env.caller)
       return context.json({}, 200)
     })
     .openapi(routes.readBackup, async (context) => {

@@ -33,6 +33,15 @@ test('results above the disk limit move to a machine with room, or stay if there
     expect.stringContaining('no other machine takes the results that exceed --disk (units: 1)'),
     expect.stringContaining('accepts no jobs'),
   ])
+  // The holder now has the only copy, and moves it on when its own limit falls.
+  const isHeld = (machine: Machine): boolean =>
+    readdirSync(join(machine.dataDir, 'plugins/aem/backups'), { recursive: true }).some((name) =>
+      new RegExp(`${small.id}.*\\.only$`).test(String(name)),
+    )
+  expect(isHeld(roomy)).toBe(true)
+  await submitter.json('node', 'offer', '--disk', '150MiB')
+  await roomy.json('node', 'offer', '--disk', '6MiB')
+  await until('the only copy has moved on', async () => isHeld(submitter) && !isHeld(roomy), 100_000)
   for (const [{ id }, bytes] of [
     [small, 8 * MIB],
     [large, 20 * MIB],

@@ -49,7 +49,7 @@ function setUp() {
   }
   const leave = async (id: PeerId): Promise<void> => {
     const { handover } = nodeOf(id)
-    for (const backup of await handover.listOrphans()) await handover.send(backup)
+    for (const backup of await handover.listOnlyCopies()) await handover.send(backup)
     grid.up = grid.up.filter((other) => other !== id)
   }
   const isWhole = async (id: PeerId): Promise<boolean> => {

@@ -66,3 +66,49 @@ test('refuses a unit id that is a path, and a limit that is not a size', async (
   await expect(put('A', 0, { unitId: '../x' })).rejects.toMatchObject({ code: 'MESSAGE_MALFORMED' })
   expect(() => resultSettingsOf({ config: { resultBackup: 'lots' } })).toThrow('plugins.aem.resultBackup')
 })
+
+const unit = (index: number): string => `${'a'.repeat(26)}.1.${index}`
+
+test('only copies outlast newer backups and a restart, and give way only to a last resort after a day', async () => {
+  const DAY = 24 * 3_600_000
+  const lost: string[] = []
+  const options = {
+    bytesMax: 256 * 1024,
+    keepMs: 9 * DAY,
+    wallMs: () => nowMs,
+    onLoss: ({ unitId }) => lost.push(unitId),
+  }
+  const send = (index: number, isLastResort = false, data = Buffer.from(`${index}`)) =>
+    store.put('A', {
+      keepMs: 9 * DAY,
+      isLastResort,
+      parts: [{ unitId: unit(index), totalBytes: data.length, offset: 0, data, receipt: new Uint8Array(64) }],
+    })
+  store = new BackupStore(root, options)
+  for (const index of [0, 1, 2, 3]) await send(index)
+  await store.markOnlyCopies('A', [unit(0), unit(1)])
+  store = new BackupStore(root, options)
+  for (const index of [4, 5]) await send(index)
+  expect((await stored()).sort()).toEqual(['A0', 'A1', 'A4', 'A5'])
+  await expect(store.markOnlyCopies('A', [unit(2)])).rejects.toMatchObject({ code: 'DISK_FULL' })
+  nowMs = DAY - 1
+  await store.markOnlyCopies('A', [unit(4), unit(5)])
+  await expect(send(6, true)).rejects.toMatchObject({ code: 'DISK_FULL' })
+  nowMs = DAY
+  await expect(send(6)).rejects.toMatchObject({ code: 'DISK_FULL' })
+  await expect(send(6, true, Buffer.alloc(200_000))).rejects.toMatchObject({ code: 'DISK_FULL' })
+  expect([lost, (await stored()).length]).toEqual([[], 4])
+  await send(6, true)
+  expect([lost, (await stored()).sort()]).toEqual([[unit(0)], ['A1', 'A4', 'A5', 'A6']])
+  nowMs = 10 * DAY
+  await store.sweep()
+  expect(treeOf(root)).toEqual({})
+})
+
+test('a lowered limit removes other backups, and leaves the only copies to be moved', async () => {
+  for (const index of [0, 1, 2, 3]) await put('A', index, {}, 100 + index)
+  await store.markOnlyCopies('A', [unit(0), unit(1)])
+  store = new BackupStore(root, { bytesMax: 64 * 1024, keepMs: 1_000, wallMs: () => nowMs })
+  expect((await store.trim()).map(({ unitId }) => unitId)).toEqual([unit(0)])
+  expect(await stored()).toEqual(['A0', 'A1'])
+})
