@@ -166,15 +166,25 @@ def code(call, *args):
     expect(output.split('\n')).toEqual(['EAGAIN None', '(5, 10)', 'ETIME'])
   })
 
-  test('lets execve finish while the daemon cannot save a file that it closes', async () => {
+  // Some kernels close files under a lock that readers of /proc need, and the daemon is such a reader.
+  test('keeps /proc readable while the daemon cannot save a file that execve closes', async () => {
     const output = await python(`
+      import time
       with open('a/exec', 'w') as file: file.write('old'); file.flush(); os.fsync(file)
-      file = os.open('a/exec', os.O_RDWR | os.O_CLOEXEC)
-      fcntl.lockf(file, fcntl.LOCK_EX)
-      os.write(file, b'new')
       daemon = ${(await grid.daemons())[0]!.process.pid}
-      os.kill(daemon, signal.SIGSTOP)
-      os.execvp('sh', ['sh', '-c', f'kill -CONT {daemon}; echo started'])`)
+      ready, announce = os.pipe()
+      child = os.fork()
+      if child == 0:
+        file = os.open('a/exec', os.O_RDWR | os.O_CLOEXEC)
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        os.write(file, b'new')
+        os.kill(daemon, signal.SIGSTOP)
+        os.write(announce, b'.')
+        os.execv('/bin/echo', ['echo', 'started'])
+      os.read(ready, 1)
+      for _ in range(50): time.sleep(0.01); open(f'/proc/{child}/stat').read()
+      os.kill(daemon, signal.SIGCONT)
+      os.waitpid(child, 0)`)
     expect(output).toBe('started')
     await expect.poll(() => sh('cat b/exec'), { timeout: 30_000 }).toBe('new')
   })
