@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { commonScale, numberText } from '../../sim/report/index.ts'
 import { type Figure, number, type Row, table } from './figure.ts'
+import { summary } from '../support/report.ts'
 import { CASES } from '../../test/support/cases.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -16,6 +17,8 @@ export interface BenchmarkTable {
   readonly name: string
   /** A script in bench/ and its arguments, as a shell reads them. */
   readonly command: string
+  /** Commands that are run twice more, so that the results that the README repeats have three samples. */
+  readonly repeats?: readonly string[]
   /** The heading of the baseline's column. Without one, there is no such column. */
   readonly peer?: string
   readonly lines: readonly Line[]
@@ -26,11 +29,11 @@ export interface BenchmarkTable {
 }
 
 /** Returns a figure that runs a benchmark and shows some of its results beside their baselines. */
-export function benchmarkFigure({ name, command, peer, lines, plot, weight }: BenchmarkTable): Figure {
+export function benchmarkFigure({ name, command, repeats = [], peer, lines, plot, weight }: BenchmarkTable): Figure {
   const find = (results: readonly Row[], pattern: RegExp): Row => {
     const found = results.find((result) => pattern.test(String(result['name'])))
     if (!found) throw new Error(`${command} has no result that matches ${pattern}; check that it skipped nothing`)
-    return found
+    return combine(results.filter((result) => result['name'] === found['name']))
   }
   const rowOf = (results: readonly Row[], [label, pattern, ownPeer]: Line): Row => {
     const { median, baseline, unit = '', count = '' } = find(results, pattern)
@@ -43,11 +46,19 @@ export function benchmarkFigure({ name, command, peer, lines, plot, weight }: Be
     }
     return { Measure: label, roost: text(median), ...compared, Samples: count }
   }
+  const commands = [`\`node bench/${command}\``, ...repeats.map((repeat) => `twice \`node bench/${repeat}\``)].join(
+    ', and ',
+  )
   return {
     name,
     needsCases: command.includes('$ROOST_CASES'),
-    jobs: [{ label: command, weight: weight ?? 0, isTimed: weight === undefined, run: () => runBenchmark(command) }],
-    render: (results) => `\`node bench/${command}\`\n\n${table(lines.map((line) => rowOf(results, line)))}`,
+    jobs: [command, ...repeats, ...repeats].map((label) => ({
+      label,
+      weight: weight ?? 0,
+      isTimed: weight === undefined,
+      run: () => runBenchmark(label),
+    })),
+    render: (results) => `${commands}\n\n${table(lines.map((line) => rowOf(results, line)))}`,
     ...(plot && {
       plot: (results) => ({
         kind: 'bars',
@@ -61,6 +72,17 @@ export function benchmarkFigure({ name, command, peer, lines, plot, weight }: Be
         })),
       }),
     }),
+  }
+}
+
+/** Combines the results of several runs into their medians. */
+function combine(runs: readonly Row[]): Row {
+  const medianOf = (field: string): string => String(summary(runs.map((run) => Number(run[field]))).median)
+  return {
+    ...runs[0],
+    median: medianOf('median'),
+    ...(runs[0]!['baseline'] && { baseline: medianOf('baseline') }),
+    count: String(runs.reduce((sum, run) => sum + Number(run['count']), 0)),
   }
 }
 

@@ -37,6 +37,7 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
   {
     name: 'slow-network',
     command: 'wan.ts run folder results files mount',
+    repeats: ['wan.ts folder'],
     peer: 'ssh, rsync or sshfs',
     plot: 'Time relative to ssh, rsync or sshfs',
     lines: [
@@ -93,6 +94,7 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
   {
     name: 'arrays',
     command: 'arrays.ts --only rate,guest,each --dask bench/peers/dask_bench.sh',
+    repeats: ['arrays.ts --only rate --dask bench/peers/dask_bench.sh'],
     peer: 'Peer',
     lines: [
       ['10,000 elements', /^array of 10000/, 'Dask spawning `true`'],
@@ -140,6 +142,7 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
   {
     name: 'size',
     command: 'size.ts --rounds 1',
+    repeats: ['size.ts --rounds 1 --mib 0 volume', 'size.ts --rounds 1 --files 0 folder'],
     peer: 'rsync over ssh',
     lines: [
       ...sizeLines('small files', '100,000 files'),
