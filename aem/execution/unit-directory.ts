@@ -468,11 +468,15 @@ export class UnitDirectory {
     await this.#replace('paused', `${Math.round(beforeMs + pausedMs)}\n`)
   }
 
-  /** Changes the owner of the unit's writable files, without following links. */
-  async changeOwner({ uid, gid }: { readonly uid: number; readonly gid: number }): Promise<void> {
+  /** Changes the owner of the unit's writable files, without following links. Without `entersWork`, skips the sandbox's contents. */
+  async changeOwner(
+    { uid, gid }: { readonly uid: number; readonly gid: number },
+    { entersWork = true } = {},
+  ): Promise<void> {
     // Walk manually: a recursive `readdir` follows links, and a restored sandbox may have one to /etc. Use bytes: a
     // name that is not UTF-8 could decode to the name of such a link.
-    const paths: Buffer[] = [Buffer.from(this.work), Buffer.from(this.tmp)]
+    const paths: Buffer[] = (entersWork ? [this.work, this.tmp] : [this.tmp]).map((path) => Buffer.from(path))
+    if (!entersWork) await lchown(this.work, uid, gid)
     for (const path of paths) {
       await lchown(path, uid, gid)
       for (const entry of await readdir(path, { withFileTypes: true, encoding: 'buffer' })) {

@@ -130,7 +130,7 @@ export class UnitSetup {
     this.#dependencies = dependencies
     this.items = new ItemLists(dependencies.fetchInput)
     this.#graceMs = graceMs
-    this.folders = new UnitFolders(dependencies, this.items)
+    this.folders = new UnitFolders({ ...dependencies, isRemote: residents === ON_OTHER_HOSTS }, this.items)
     this.mounts = new UnitMounts(dependencies)
     this.caches =
       dependencies.caches && new MemberCaches(dependencies.caches, () => residents.units(), dependencies.log)
@@ -224,7 +224,7 @@ export class UnitSetup {
     if (order.service) await (await import('./service-copy.ts')).prepareCopy(unit, directory)
     // Mount points are checked once no more files arrive, and are not results.
     if (order.mounts) await this.mounts.mount(unit, directory)
-    if (!order.earlierFiles) await (isRestored ? restoreBaseline(directory) : recordBaseline(directory))
+    if (!order.earlierFiles) await (isRestored ? restoreBaseline(directory) : this.folders.recordBaseline(unit))
   }
 
   async #restore({ order, directory, confinement, preparation }: Unit): Promise<void> {
@@ -302,7 +302,8 @@ export class UnitSetup {
     this.writePeerFiles(unit)
     const overlay =
       order.overlay && confinement?.image && prepareOverlay(order.overlay, confinement.image, viewOf(unit, cwd))
-    if (confinement?.user) await directory.changeOwner(confinement.user)
+    if (confinement?.user)
+      await directory.changeOwner(confinement.user, { entersWork: !this.folders.isOwnedByUser(unit) })
     if (!confinement && order.checkpoint?.tool === undefined) linkShortTmp(directory)
     const env = unitEnvironment(order, {
       node: self,

@@ -34,6 +34,7 @@ export class UnitTeardown {
     const directory = unit.directory!
     const { attached } = unit.order
     let exit = directory.readExit() ?? directory.readVerdict()
+    const isReaped = exit !== undefined && exit.kind !== 'vanished'
     if (exit === undefined) {
       const neverRan = directory.claim()
       if (!neverRan && !attached) await this.#killOrphans(unit.order.unitId, directory, unit.cgroup)
@@ -55,7 +56,7 @@ export class UnitTeardown {
     void unlinkShortTmp(directory)
     void directory.trim()
     if (unit.order.mounts) exit = await this.#setup.mounts.settle(directory, exit)
-    if (unit.order.folder) await this.#setup.folders.release(unit)
+    if (unit.order.folder) await this.#setup.folders.release(unit, { isReaped })
     unit.ended.resolve()
     return exit
   }

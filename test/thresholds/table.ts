@@ -121,6 +121,8 @@ export const OUT_OF_REACH: readonly (readonly [place: string, test: string | und
   ['aem/store/usage-ledger.ts USAGE_COUNT_MAX', 'aem/store/usage-ledger'],
   ['aem/client/folder/send-folder.ts UNASKED_BYTES_MAX', 'aem/data/folders/sending.e2e'],
   ['aem/data/store/folder-store.ts SEEN_MS_MAX', 'aem/data/store/folder-store'],
+  ['aem/execution/folders/spare-copies.ts UNSCANNED_MS_MAX', 'aem/execution/folders/reuse'],
+  ['aem/execution/folders/unit-folders.ts AMENDED_SHARE_MAX', 'aem/execution/folders/reuse'],
   ['aem/service/peers/controller-client.ts PAGE_BYTES', 'aem/service/peers/controller-client.e2e'],
   ['outputBytesMax', 'aem/execution/rotation'],
   ['resultStore', 'aem/service/results/backup-store'],

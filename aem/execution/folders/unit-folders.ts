@@ -11,15 +11,23 @@ import {
   type SnapshotPart,
   type TransferProgress,
 } from '../../data/folders/index.ts'
-import { bytesText, type Snapshot, type UnitOrder, trustDomainOf } from '../../protocol/index.ts'
+import { bytesText, ENVIRONMENT_ARCHIVE, type Snapshot, type UnitOrder, trustDomainOf } from '../../protocol/index.ts'
 import { HOME_NAME } from '../environment.ts'
-import { sealResults, type Sandbox } from '../results/index.ts'
+import {
+  amendBaseline,
+  hasBaseline,
+  recordBaseline,
+  removeBaseline,
+  sealResults,
+  storeBaseline,
+  type Sandbox,
+} from '../results/index.ts'
 import { Patterns, type ItemLists } from '../staging/index.ts'
 import { Remover } from '../system/index.ts'
 import { requireNotCancelled, type Unit } from '../unit.ts'
 import { OwnInputs } from './own-inputs.ts'
 import type { SharedFileSystems } from './shared-file-systems.ts'
-import { SpareCopies } from './spare-copies.ts'
+import { SpareCopies, type TrackedCopy } from './spare-copies.ts'
 import { WorkingCopy, type CheckoutOptions } from './working-copy.ts'
 
 /** What a back end needs to give units their folders. */
@@ -60,6 +68,8 @@ export interface InputRestorer extends Disposable {
 /** A folder below both limits is copied in a few milliseconds, so its copy is not worth reusing. */
 const REUSED_BYTES_MIN = 1024 ** 2
 const REUSED_ENTRIES_MIN = 100
+/** A baseline is written anew once it has this many amendments for each entry, so that they do not pile up. */
+const AMENDED_SHARE_MAX = 0.5
 
 interface Dependencies {
   readonly root: string
@@ -67,6 +77,8 @@ interface Dependencies {
   readonly folders?: FolderAccess
   /** The node's size limit for a sandbox. */
   readonly diskBytesMax?: number | undefined
+  /** Whether units run on other hosts. Their network file system may revise the attributes of a new file. */
+  readonly isRemote?: boolean
 }
 
 /** Puts a job's folder into each unit's sandbox, and takes the untouched files back when the unit ends. */
@@ -74,7 +86,7 @@ export class UnitFolders {
   readonly #dependencies: Dependencies
   readonly #items: ItemLists
   readonly #spares: SpareCopies
-  readonly #copies = new WeakMap<Unit, WorkingCopy>()
+  readonly #copies = new WeakMap<Unit, TrackedCopy>()
   /** The divided folders of each cached list of items, by their stored manifests. */
   readonly #ownInputs = new WeakMap<readonly string[], WeakMap<Manifest, OwnInputs>>()
 
@@ -114,36 +126,66 @@ export class UnitFolders {
     }
   }
 
-  /** Leaves only new, changed, `stage.out` and `stage.upload` files in a finished unit's sandbox. Never throws. */
-  async release(unit: Unit): Promise<void> {
-    const copy = this.#copies.get(unit)
+  /** Records the baseline of a unit whose inputs are in place. If they are only its folder, that needs no scan. */
+  async recordBaseline(unit: Unit): Promise<void> {
+    const [tracked, directory] = [this.#copies.get(unit), unit.directory!]
+    if (tracked?.amendmentsCount === undefined) return recordBaseline(directory)
+    if (!dropsArchive(unit.order)) return
+    const count = await amendBaseline(directory, tracked.copy.forget(ENVIRONMENT_ARCHIVE))
+    this.#copies.set(unit, { ...tracked, amendmentsCount: tracked.amendmentsCount + count })
+  }
+
+  /** Returns whether all that is in the sandbox of a unit that is about to start already belongs to the unit's user. */
+  isOwnedByUser(unit: Unit): boolean {
+    const [{ workdir }, tracked] = [unit.order, this.#copies.get(unit)]
+    if (tracked?.amendmentsCount === undefined) return false
+    const { entries, positions } = tracked.copy.manifest
+    return workdir === undefined || entries[positions.get(workdir) ?? -1]?.type === 'directory'
+  }
+
+  /**
+   * Leaves only new, changed, `stage.out` and `stage.upload` files in a finished unit's sandbox. `isReaped` says whether
+   * its shim has ended its processes. Never throws.
+   */
+  async release(unit: Unit, { isReaped }: { readonly isReaped: boolean }): Promise<void> {
+    const tracked = this.#copies.get(unit)
     this.#copies.delete(unit)
     if (unit.order.folder?.here) this.#dependencies.folders?.offerResults(unit.order.owner, unit.directory!)
     // The sandbox of a unit that exits for a checkpoint is archived afterwards.
-    if (copy === undefined || unit.order.checkpoint) return
+    if (tracked === undefined || unit.order.checkpoint) return
+    const [{ copy }, directory] = [tracked, unit.directory!]
     if (copy.manifest.bytes < REUSED_BYTES_MIN && copy.manifest.entries.length < REUSED_ENTRIES_MIN) return
-    // Without a stored list of results, the files that are taken back would look deleted.
-    const results = await sealResults(unit.directory!).catch(() => undefined)
-    if (!results) return
     const outputs = unit.order.outputs.length > 0 ? Patterns.of(unit.order.outputs) : undefined
     const uploads = unit.order.uploads?.map(({ name }) => `${name}/`)
     // The parents of an upload count too, because one may be a link to a directory of inputs.
     const isOutput = (path: string): boolean =>
       Boolean(outputs?.matches(path) || uploads?.some((name) => name.startsWith(`${path}/`)))
-    const isWanted = outputs || uploads || results.length > 0 ? isOutput : undefined
-    await this.#spares.put(reuseKey(unit), unit.directory!.work, copy, isWanted)
+    const survey = copy.survey(isOutput)
+    const baseline = tracked.amendmentsCount === undefined ? undefined : survey.asBaseline()
+    // Without a stored list of results, the files that are taken back would look deleted.
+    const results = await sealResults(directory, { baseline, observer: survey }).catch(() => undefined)
+    if (!results) return
+    const keepsStrays = Boolean(outputs || uploads || results.length > 0)
+    // Only a PID namespace ends every process. Without one, a container or a build server may keep the files open.
+    // The daemon itself writes to the sandbox of a job with tasks.
+    const isExposed = tracked.isExposed || !unit.confinement || !isReaped || unit.order.tasks !== undefined
+    await this.#spares.put(reuseKey(unit), directory, { ...tracked, isExposed }, (spare) =>
+      copy.split(directory.work, spare, survey, { keepsStrays }),
+    )
   }
 
   /** Keeps a unit's snapshot open for restoring single files. Throws if it has none. */
   async openRestorer(unit: Unit): Promise<InputRestorer> {
     const { order, confinement, preparation } = unit
-    const [copy, snapshot] = [this.#copies.get(unit), order.folder?.snapshot]
-    if (!copy || !snapshot) throw new Error('the job has no folder')
+    const [tracked, snapshot] = [this.#copies.get(unit), order.folder?.snapshot]
+    if (!tracked || !snapshot) throw new Error('the job has no folder')
+    // From here on, the runner maintains the baseline.
+    this.#copies.set(unit, { ...tracked, amendmentsCount: undefined })
     const stored = await this.#open(order, snapshot, { signal: preparation.signal, onProgress: () => {} })
     return {
       async restore(name, path) {
         if (order.inputs.some((input) => input.name === name)) throw new Error(`${name} was staged separately`)
-        await copy.restore(name, path, { read: stored.read, user: confinement?.user })
+        await tracked.copy.restore(name, path, { read: stored.read, user: confinement?.user })
       },
       [Symbol.dispose]: () => stored[Symbol.dispose](),
     }
@@ -155,7 +197,7 @@ export class UnitFolders {
     const [previous, snapshot] = [this.#copies.get(unit), order.folder?.snapshot]
     if (!previous || !snapshot) throw new Error('the job has no folder')
     using stored = await this.#open(order, snapshot, { signal: preparation.signal, onProgress: () => {} })
-    const [before, after] = [previous.manifest.positions, stored.manifest.positions]
+    const [before, after] = [previous.copy.manifest.positions, stored.manifest.positions]
     this.#copies.delete(unit)
     const removed = [...before.keys()].filter((path) => !after.has(path)).reverse()
     const added = [...after.keys()].filter((path) => !before.has(path))
@@ -164,7 +206,7 @@ export class UnitFolders {
         throw new Error(`every element needs ${name}`)
       sandbox.removeInput(name)
     }
-    const copy = previous.withManifest(stored.manifest)
+    const copy = previous.copy.withManifest(stored.manifest)
     const options = { read: stored.read, user: unit.confinement?.user }
     const slice = new TimeSlice(preparation.signal)
     for (const name of added) {
@@ -176,7 +218,7 @@ export class UnitFolders {
       await sandbox.restore(name, async (path) => copy.restoreTime(name, path))
       if (slice.isOver) await slice.next()
     }
-    this.#copies.set(unit, copy)
+    this.#copies.set(unit, { ...previous, copy, amendmentsCount: undefined })
   }
 
   clearSpares(): Promise<void> {
@@ -189,9 +231,21 @@ export class UnitFolders {
     staging?.reportFolder(0)
     const onProgress = ({ sentBytes }: TransferProgress): void => staging?.reportFolder(sentBytes)
     using stored = await this.#open(order, snapshot, { signal, onProgress })
-    const previous = reuses ? this.#spares.take(reuseKey(unit), directory!.work) : undefined
-    const options = { read: stored.read, clone: stored.clone, user: confinement?.user, signal, previous }
-    this.#copies.set(unit, await WorkingCopy.checkOut(directory!.work, stored.manifest, options))
+    const spare = reuses ? this.#spares.take(reuseKey(unit), directory!) : undefined
+    const copy = await WorkingCopy.checkOut(directory!.work, stored.manifest, {
+      read: stored.read,
+      clone: stored.clone,
+      user: confinement?.user,
+      signal,
+      previous: spare?.copy,
+      isPreviousIntact: spare?.isIntact,
+    })
+    // Other systems may list a name in another Unicode form than the manifest's.
+    const hasExactStamps = process.platform === 'linux' && !this.#dependencies.isRemote
+    const isBaseline = hasExactStamps && getsOnlyFolder(order)
+    if (!isBaseline) removeBaseline(directory!)
+    const amendmentsCount = isBaseline ? await updateBaseline(directory!, copy, spare) : undefined
+    this.#copies.set(unit, { copy, isExposed: spare?.isExposed ?? false, amendmentsCount })
   }
 
   /** Fetches as much of a snapshot as a unit needs. The result's manifest lists only that. */
@@ -245,6 +299,28 @@ export class UnitFolders {
     if (folders) return folders
     throw new RoostError('UNIT_FAILED', 'this node cannot fetch folders')
   }
+}
+
+/** Returns whether a unit's sandbox holds exactly its folder when its program starts. */
+function getsOnlyFolder(order: UnitOrder): boolean {
+  const { inputs, remoteInputs, earlierJobs, earlierFiles, service, mounts, overlay } = order
+  if (remoteInputs?.length || earlierJobs || earlierFiles || service || mounts || overlay) return false
+  return inputs.every(({ name }) => name === ENVIRONMENT_ARCHIVE && dropsArchive(order))
+}
+
+/** Returns whether a unit's `ENVIRONMENT_ARCHIVE` is removed once the environment is built. */
+function dropsArchive({ envFrom, checkpoint }: UnitOrder): boolean {
+  return envFrom !== undefined && !checkpoint
+}
+
+/** Makes a copy's stamps the sandbox's baseline, by amending that of a spare. Returns the number of amendments. */
+async function updateBaseline(sandbox: Sandbox, copy: WorkingCopy, spare: TrackedCopy | undefined): Promise<number> {
+  if (spare?.amendmentsCount !== undefined && hasBaseline(sandbox)) {
+    const count = spare.amendmentsCount + (await amendBaseline(sandbox, copy.amendmentsTo(spare.copy)))
+    if (count <= AMENDED_SHARE_MAX * copy.manifest.entries.length) return count
+  }
+  await storeBaseline(sandbox, copy.baseline())
+  return 0
 }
 
 /** A copy passes only between units of one owner that come from one directory and run as one user. */

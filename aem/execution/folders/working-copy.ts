@@ -13,6 +13,7 @@ import {
   mkdirSync,
   openSync,
   renameSync,
+  rmdirSync,
   symlinkSync,
   unlinkSync,
   writeSync,
@@ -23,7 +24,6 @@ import { RoostError } from '../../../overlay/index.ts'
 import {
   chunksOf,
   diskPath,
-  listNames,
   parentOf,
   readTarget,
   TimeSlice,
@@ -33,6 +33,9 @@ import {
   type Manifest,
 } from '../../data/folders/index.ts'
 import type { UnitUser } from '../isolation/index.ts'
+import { isInCache, type Amendment } from '../results/index.ts'
+import { Stamps } from './stamps.ts'
+import { Survey } from './survey.ts'
 
 export interface CheckoutOptions {
   readonly read: (sha256: string) => Uint8Array
@@ -43,7 +46,12 @@ export interface CheckoutOptions {
   readonly signal?: AbortSignal
   /** The copy that the directory already holds. Without one, it must be empty. */
   readonly previous?: WorkingCopy | undefined
+  /** Whether nothing can have written to that copy since it was split off. It is then not scanned again. */
+  readonly isPreviousIntact?: boolean | undefined
 }
+
+/** What a checkout has yet to do for an entry. Only directories get their attributes separately. */
+const [NEEDS_NOTHING, NEEDS_ATTRIBUTES, NEEDS_WRITING] = [0, 1, 2]
 
 /**
  * A private, writable copy of a snapshot. It remembers each file's inode number and change time, which no program can
@@ -51,29 +59,38 @@ export interface CheckoutOptions {
  */
 export class WorkingCopy {
   readonly manifest: Manifest
-  /** `STAMP_FIELDS` for each entry of the manifest. */
-  readonly #stamps: Float64Array
+  readonly #stamps: Stamps
+  /** What is left of the copy after `split`. */
+  #remains: Survey | undefined
 
   private constructor(manifest: Manifest) {
     this.manifest = manifest
-    this.#stamps = new Float64Array(STAMP_FIELDS.length * manifest.entries.length)
+    this.#stamps = new Stamps(manifest.entries.length)
   }
 
-  /** Makes `root` an exact copy of a snapshot, writing only the files that it lacks. */
+  /** Makes `root` an exact copy of a snapshot. It touches only the files that it lacks, and their directories. */
   static async checkOut(root: string, manifest: Manifest, options: CheckoutOptions): Promise<WorkingCopy> {
-    const { signal, previous } = options
-    const [copy, slice] = [new WorkingCopy(manifest), new TimeSlice(signal)]
-    const present = previous ? await copy.#adopt(root, previous, slice) : new Set<number>()
-    for (const [at, entry] of manifest.entries.entries()) {
-      if (present.has(at)) continue
-      await copy.#write(at, diskPath(`${root}/${entry.path}`), options, slice)
+    const { signal, previous, isPreviousIntact, user } = options
+    const [copy, slice, { entries }] = [new WorkingCopy(manifest), new TimeSlice(signal), manifest]
+    const needs = new Uint8Array(entries.length).fill(NEEDS_WRITING)
+    if (previous) {
+      const remains = (isPreviousIntact && previous.#remains) || (await previous.#rescan(root))
+      await copy.#adopt(root, previous, remains, needs, slice)
+    }
+    for (let at = needs.indexOf(NEEDS_WRITING); at >= 0; at = needs.indexOf(NEEDS_WRITING, at + 1)) {
+      const { path, type } = entries[at]!
+      await copy.#write(at, diskPath(`${root}/${path}`), options, slice)
+      if (type === 'directory') needs[at] = NEEDS_ATTRIBUTES
+      copy.#markParent(path, needs)
       if (slice.isOver) await slice.next()
     }
-    for (const entry of manifest.entries) {
-      if (entry.type !== 'directory') continue
+    for (let at = needs.indexOf(NEEDS_ATTRIBUTES); at >= 0; at = needs.indexOf(NEEDS_ATTRIBUTES, at + 1)) {
+      const entry = entries[at]!
       const path = diskPath(`${root}/${entry.path}`)
+      if (previous && user) lchownSync(path, user.uid, user.gid)
       chmodSync(path, entry.mode | 0o700)
       if (entry.mtimeMs !== 0) setTime(path, entry)
+      copy.#stamps.set(at, lstatSync(path))
       if (slice.isOver) await slice.next()
     }
     return copy
@@ -81,12 +98,44 @@ export class WorkingCopy {
 
   /** Returns this copy with another manifest. The caller removes and restores the entries in which they differ. */
   withManifest(manifest: Manifest): WorkingCopy {
-    const [copy, { length }] = [new WorkingCopy(manifest), STAMP_FIELDS]
-    for (const [path, at] of manifest.positions) {
-      const from = this.manifest.positions.get(path)
-      if (from !== undefined) copy.#stamps.set(this.#stamps.subarray(from * length, (from + 1) * length), at * length)
-    }
+    const copy = new WorkingCopy(manifest)
+    copy.#positionsIn(this).forEach((from, at) => {
+      if (from >= 0) copy.#stamps.copy(at, this.#stamps, from)
+    })
     return copy
+  }
+
+  /** Yields the baseline of a sandbox that holds this copy and nothing else. */
+  *baseline(): Generator<Amendment, void, void> {
+    for (let at = 0; at < this.manifest.entries.length; at++)
+      for (const [name, stamp] of this.#amendment(at, true)) yield [name, stamp]
+  }
+
+  /** Notes that the daemon has removed a file, and returns what that changes in the baseline. */
+  forget(name: string): Amendment[] {
+    const at = this.manifest.positions.get(name)
+    if (at === undefined) return []
+    const amendments = this.#amendment(at, false)
+    this.#stamps.clear(at)
+    return amendments
+  }
+
+  /** Yields what turns the baseline of `previous` into that of this copy. */
+  *amendmentsTo(previous: WorkingCopy): Generator<Amendment, void, void> {
+    const [sources, isListed] = [this.#positionsIn(previous), new Uint8Array(previous.manifest.entries.length)]
+    for (let at = 0; at < sources.length; at++) {
+      const from = sources[at]!
+      if (from >= 0) isListed[from] = 1
+      if (from < 0 || !this.#stamps.equals(at, previous.#stamps, from)) yield* this.#amendment(at, true)
+    }
+    for (let from = isListed.indexOf(0); from >= 0; from = isListed.indexOf(0, from + 1))
+      yield* previous.#amendment(from, false)
+  }
+
+  #amendment(at: number, isPresent: boolean): Amendment[] {
+    const entry = this.manifest.entries[at]!
+    const stamp = this.#stamps.forBaseline(at, entry)
+    return stamp && !isInCache(entry.path) ? [[entry.path, stamp, isPresent]] : []
   }
 
   /** Writes one entry again, at a path where nothing is. Throws if the snapshot does not have it. */
@@ -108,106 +157,122 @@ export class WorkingCopy {
     const { user } = options
     const entry = this.manifest.entries[at]!
     // Every call fails if the name exists, so names that a file system treats as equal cannot redirect a write.
-    if (entry.type === 'file') return this.#stamp(at, await writeFile(path, entry, options, slice))
+    if (entry.type === 'file') return this.#stamps.set(at, await writeFile(path, entry, options, slice))
     if (entry.type === 'link') symlinkSync(diskPath(entry.target), path)
     else mkdirSync(path, entry.mode | 0o700)
     if (user) lchownSync(path, user.uid, user.gid)
     if (entry.type === 'link') setTime(path, entry)
-    this.#stamp(at, lstatSync(path))
+    this.#stamps.set(at, lstatSync(path))
+  }
+
+  /** Starts the survey that `split` needs. Entries for which `isWanted` is true stay even if they are untouched. */
+  survey(isWanted?: (path: string) => boolean): Survey {
+    return new Survey(this.manifest, this.#stamps, isWanted)
   }
 
   /**
-   * Moves the untouched files from `root` to `spare`, which must not exist. New and changed entries, and those for
-   * which `isWanted` is true, stay. They are linked into a new tree that then takes the place of `root`, so readers
-   * never miss one and a failure loses none. Without `isWanted`, nothing stays and no file is examined.
+   * Moves the untouched files from `root` to `spare`, which must not exist. With `keepsStrays`, the other entries stay.
+   * They are linked into a new tree that then takes the place of `root`, so readers never miss one and a failure loses
+   * none.
    */
-  async split(root: string, spare: string, isWanted?: (path: string) => boolean): Promise<void> {
-    const [rest, slice] = [`${root}.rest`, new TimeSlice()]
-    const directories = new Map([['', lstatSync(root).mode]])
+  async split(root: string, spare: string, survey: Survey, { keepsStrays = true } = {}): Promise<void> {
+    await survey.complete(root)
+    const [rest, slice, made] = [`${root}.rest`, new TimeSlice(), new Set<string>()]
     const makeDirectory = (path: string): void => {
-      const mode = directories.get(path)
-      if (mode === undefined) return
-      directories.delete(path)
+      if (made.has(path)) return
+      made.add(path)
       makeDirectory(parentOf(path))
-      mkdirSync(diskPath(`${rest}/${path}`), mode | 0o700)
+      mkdirSync(diskPath(`${rest}/${path}`), lstatSync(diskPath(`${root}/${path}`)).mode | 0o700)
     }
-    const linked: string[] = []
+    const linkFile = (path: string): void => {
+      makeDirectory(parentOf(path))
+      const [from, to] = [`${root}/${path}`, diskPath(`${rest}/${path}`)]
+      if (survey.strayLinks.has(path)) symlinkSync(diskPath(readTarget(from)), to)
+      else linkSync(diskPath(from), to)
+    }
+    const lists = [
+      [survey.wantedDirectories, makeDirectory],
+      [survey.strayDirectories, makeDirectory],
+      [survey.strayFiles, linkFile],
+    ] as const
     try {
       makeDirectory('')
-      if (isWanted)
-        await walk(root, slice, (path, stats) => {
-          if (stats.isDirectory()) {
-            directories.set(path, stats.mode)
-            if (this.#entryAt(path)?.type !== 'directory' || isWanted(path)) makeDirectory(path)
-            return true
-          }
-          const isOutput = isWanted(path)
-          if (!isOutput && this.#isUntouched(path, stats)) return false
-          if (isOutput && stats.isSymbolicLink()) throw new Error(`the output ${path} may be a link to an input`)
-          makeDirectory(parentOf(path))
-          const [from, to] = [`${root}/${path}`, diskPath(`${rest}/${path}`)]
-          if (stats.isSymbolicLink()) symlinkSync(diskPath(readTarget(from)), to)
-          else linkSync(diskPath(from), to)
-          linked.push(path)
-          return false
-        })
+      for (const [paths, keep] of keepsStrays ? lists : [])
+        for (const path of paths) {
+          keep(path)
+          if (slice.isOver) await slice.next()
+        }
       replaceDirectory(root, rest, spare)
     } finally {
       await rm(rest, { recursive: true, force: true })
     }
-    for (const path of linked) {
-      unlinkSync(diskPath(`${spare}/${path}`))
+    await survey.removeStrays(spare)
+    this.#remains = survey
+  }
+
+  async #rescan(root: string): Promise<Survey> {
+    const survey = this.survey()
+    await survey.scan(root)
+    await survey.complete(root)
+    await survey.removeStrays(root)
+    return survey
+  }
+
+  /** Removes the remains that differ from this copy's manifest, and lowers the `needs` of the entries that stay. */
+  async #adopt(
+    root: string,
+    previous: WorkingCopy,
+    remains: Survey,
+    needs: Uint8Array,
+    slice: TimeSlice,
+  ): Promise<void> {
+    const [sources, before] = [this.#positionsIn(previous), previous.manifest.entries]
+    const isKept = new Uint8Array(before.length)
+    for (let at = 0; at < sources.length; at++) {
+      const from = sources[at]!
+      if (from < 0 || !remains.has(from)) continue
+      const [wanted, found] = [this.manifest.entries[at]!, before[from]!]
+      const isSame = isSameEntry(wanted, found)
+      if (isSame || (wanted.type === 'directory' && found.type === 'directory')) {
+        isKept[from] = 1
+        needs[at] = isSame && !remains.isAltered(from) ? NEEDS_NOTHING : NEEDS_ATTRIBUTES
+        this.#stamps.copy(at, previous.#stamps, from)
+      }
+      if (wanted !== found && slice.isOver) await slice.next()
+    }
+    // In reverse, a directory comes after its contents.
+    for (let from = before.length - 1; from >= 0; from--) {
+      if (isKept[from] || !remains.has(from)) continue
+      const { path, type } = before[from]!
+      const remove = type === 'directory' ? rmdirSync : unlinkSync
+      remove(diskPath(`${root}/${path}`))
+      this.#markParent(path, needs)
       if (slice.isOver) await slice.next()
     }
   }
 
-  /** Removes whatever differs from this copy's manifest, and returns the positions of the entries that remain. */
-  async #adopt(root: string, previous: WorkingCopy, slice: TimeSlice): Promise<Set<number>> {
-    const [present, stale] = [new Set<number>(), [] as string[]]
-    await walk(root, slice, (path, stats) => {
-      const at = this.manifest.positions.get(path) ?? -1
-      const wanted = this.manifest.entries[at]
-      const isKept = stats.isDirectory()
-        ? wanted?.type === 'directory'
-        : previous.#isUntouched(path, stats) && isSameEntry(wanted, previous.#entryAt(path))
-      if (isKept) {
-        present.add(at)
-        this.#stamp(at, stats)
-      } else stale.push(path)
-      return isKept
-    })
-    for (const path of stale) await rm(diskPath(`${root}/${path}`), { recursive: true })
-    return present
+  /** Notes that the directory above a path has lost its modification time. */
+  #markParent(path: string, needs: Uint8Array): void {
+    const at = this.manifest.positions.get(parentOf(path))
+    if (at !== undefined && needs[at] === NEEDS_NOTHING) needs[at] = NEEDS_ATTRIBUTES
+  }
+
+  /** Returns the position of each entry's path in another copy, or -1. */
+  #positionsIn({ manifest: other }: WorkingCopy): Int32Array {
+    const { entries } = this.manifest
+    const positions = new Int32Array(entries.length)
+    // Similar manifests share runs of entries, which need no look-up.
+    for (let [at, from] = [0, -1]; at < entries.length; at++) {
+      const entry = entries[at]!
+      from = other.entries[from + 1] === entry ? from + 1 : (other.positions.get(entry.path) ?? -1)
+      positions[at] = from
+    }
+    return positions
   }
 
   #entryAt(path: string): Entry | undefined {
     return this.manifest.entries[this.manifest.positions.get(path) ?? -1]
   }
-
-  #stamp(at: number, stats: Stats): void {
-    STAMP_FIELDS.forEach((field, offset) => (this.#stamps[at * STAMP_FIELDS.length + offset] = stats[field]))
-  }
-
-  #isUntouched(path: string, stats: Stats): boolean {
-    const at = this.manifest.positions.get(path)
-    if (at === undefined || stats.nlink !== 1) return false
-    return STAMP_FIELDS.every((field, offset) => this.#stamps[at * STAMP_FIELDS.length + offset] === stats[field])
-  }
-}
-
-/** The last three reveal a change within the same clock tick as the checkout. */
-const STAMP_FIELDS = ['ino', 'ctimeMs', 'mtimeMs', 'size', 'mode'] as const
-
-/** Visits every entry below `root` without following links. Enters a directory if `visit` returns true. */
-async function walk(root: string, slice: TimeSlice, visit: (path: string, stats: Stats) => boolean): Promise<void> {
-  const prefixes = ['']
-  for (const prefix of prefixes)
-    for (const name of listNames(`${root}/${prefix}`)) {
-      const path = prefix + name
-      const stats = lstatSync(diskPath(`${root}/${path}`))
-      if (visit(path, stats) && stats.isDirectory()) prefixes.push(`${path}/`)
-      if (slice.isOver) await slice.next()
-    }
 }
 
 function replaceDirectory(path: string, replacement: string, backup: string): void {
@@ -220,7 +285,7 @@ function replaceDirectory(path: string, replacement: string, backup: string): vo
   }
 }
 
-function isSameEntry(one: Entry | undefined, other: Entry | undefined): boolean {
+function isSameEntry(one: Entry, other: Entry): boolean {
   return one === other || JSON.stringify(one) === JSON.stringify(other)
 }
 

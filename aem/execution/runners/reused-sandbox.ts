@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, ftruncateSync, openSync } from 'node:fs'
 import type { InputRestorer, UnitFolders } from '../folders/index.ts'
-import { amendBaseline, renewBaseline } from '../results/index.ts'
+import { amendBaseline, recordBaseline } from '../results/index.ts'
 import { listOutputs } from '../staging/index.ts'
 import { HOME_NAME } from '../environment.ts'
 import { warnOfFilesBeside, warnOfHomeFiles } from '../stray-files.ts'
@@ -66,7 +66,7 @@ export class ReusedSandbox {
     this.#restorer?.[Symbol.dispose]()
     this.#restorer = undefined
     await this.#folders.replaceOwnInputs(this.#unit, next, this.work)
-    await renewBaseline(this.#unit.directory!)
+    await recordBaseline(this.#unit.directory!)
   }
 
   close(): void {
@@ -85,6 +85,7 @@ export class ReusedSandbox {
 
   async #restore(name: string): Promise<void> {
     const restorer = (this.#restorer ??= await this.#folders.openRestorer(this.#unit))
-    amendBaseline(this.#unit.directory!, name, await this.work.restore(name, (path) => restorer.restore(name, path)))
+    const stamp = await this.work.restore(name, (path) => restorer.restore(name, path))
+    await amendBaseline(this.#unit.directory!, [[name, stamp]])
   }
 }

@@ -2,7 +2,6 @@ import { chmodSync, existsSync, readFileSync, statSync, symlinkSync, utimesSync 
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { UnitFolders } from '../../../../aem/execution/folders/index.ts'
-import { recordBaseline } from '../../../../aem/execution/results/index.ts'
 import { ReusedTree } from '../../../../aem/execution/runners/reused-tree.ts'
 import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
 import { newUnit } from '../../../../aem/execution/unit.ts'
@@ -21,12 +20,18 @@ test.each([
   const directory = new UnitDirectory(folderWith({ 'work/': '' }))
   const access = { bytesMax: Infinity, open: async () => opened }
   const folders = new UnitFolders({ root: directory.path, log: { debug() {} }, folders: access } as never)
-  const order = { folder: { snapshot: { bytes: manifest.bytes } }, limits: {}, outputs: [], uploads: [{ name }] }
+  const order = {
+    folder: { snapshot: { bytes: manifest.bytes } },
+    limits: {},
+    inputs: [],
+    outputs: [],
+    uploads: [{ name }],
+  }
   const unit = Object.assign(newUnit(order as never, 'preparing'), { directory })
 
   await folders.checkOut(unit)
-  await recordBaseline(directory)
-  await folders.release(unit)
+  await folders.recordBaseline(unit)
+  await folders.release(unit, { isReaped: true })
   expect(readFileSync(join(directory.work, name), 'utf8')).toBe('up to date')
   expect(existsSync(join(directory.work, 'large'))).toBe(!isReused)
 })

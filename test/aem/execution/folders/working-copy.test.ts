@@ -61,7 +61,9 @@ test('leaves results in the sandbox, and passes only untouched files to the next
   renameSync(join(work, 'a'), join(work, 'b'))
   symlinkSync(outside, join(work, 'c'))
   chmodSync(join(work, 'mode'), 0o700)
-  await copy.split(work, spare, (path) => path === 'wanted')
+  const survey = copy.survey((path) => path === 'wanted')
+  await survey.scan(work)
+  await copy.split(work, spare, survey)
   expect(listNames(work)).toEqual(['b', 'blank', 'c', 'edited', 'mode', 'new', 'wanted'])
 
   writeFileSync(join(spare, 'late'), 'LATE')
