@@ -11,6 +11,13 @@ import type { LocalFile } from './selection.ts'
 const RACY_MS = 2_000
 /** How many folders have a cache file. The one written longest ago is removed first. */
 const FOLDERS_COUNT_MAX = 64
+/**
+ * How much content is hashed again in each run, if that is less work than writing the cache file. So a small edit of a
+ * large folder writes nothing.
+ */
+const UNSAVED_BYTES_MAX = 1024 ** 2
+/** The work of opening a file and of writing a row, as a number of bytes to hash. */
+const [FILE_COST_BYTES, ROW_COST_BYTES] = [8 * 1024, 256]
 
 /** Fixed chunks are a list of hashes. Content-defined ones are an object, which the releases treat as a cache miss. */
 type Row = readonly [
@@ -27,7 +34,8 @@ export class HashCache {
   readonly #path: string | undefined
   readonly #rows: Map<string, Row>
   readonly #used = new Set<string>()
-  #isChanged = false
+  /** The work that the changes since the last save would spare the next run, as a number of bytes to hash. */
+  #unsavedBytes = 0
 
   /** Loads the cache named `key` from `directory`. Without a directory, the cache is in memory only. */
   constructor(directory: string | undefined, key: string) {
@@ -54,16 +62,17 @@ export class HashCache {
     if (readAtMs - ctimeMs < RACY_MS) return
     this.#rows.set(file, [file, ino, size, mtimeMs, ctimeMs, content.sizes ? content : content.chunks])
     this.#used.add(file)
-    this.#isChanged = true
+    this.#unsavedBytes += FILE_COST_BYTES + size
   }
 
   delete(file: string): void {
-    if (this.#rows.delete(file)) this.#isChanged = true
+    if (this.#rows.delete(file)) this.#unsavedBytes = Infinity
   }
 
-  /** Writes the rows that were used, if any changed. */
+  /** Writes the rows that were used, if enough have changed. */
   save(): void {
-    if (this.#path === undefined || !this.#isChanged) return
+    const isWorthwhile = this.#unsavedBytes > Math.min(UNSAVED_BYTES_MAX, this.#used.size * ROW_COST_BYTES)
+    if (this.#path === undefined || !isWorthwhile) return
     const directory = dirname(this.#path)
     try {
       mkdirSync(directory, { recursive: true, mode: 0o700 })

@@ -22,6 +22,21 @@ test('caches hashes only for files that were not just written, and until they ch
   expect(new HashCache(directory, 'key').get(file, 'fixed')).toBeUndefined()
 })
 
+test('writes the cache of a large folder only if that is less work than hashing the edits again', () => {
+  const [path, directory] = [join(folderWith({ a: 'old' }), 'a'), folderWith({})]
+  const files = Array.from({ length: 5_000 }, (_, at) => ({ ...localFile('a', path, statSync(path)), file: `/${at}` }))
+  const isSavedAfter = (editedCount: number, ctimeMs: number): boolean => {
+    const cache = new HashCache(directory, 'key')
+    for (const [at, file] of files.entries())
+      if (at < editedCount) cache.set({ ...file, ctimeMs }, CONTENT, Infinity)
+      else cache.get(file, 'fixed')
+    cache.save()
+    return new HashCache(directory, 'key').has({ ...files[0]!, ctimeMs }, 'fixed')
+  }
+  const saved = [isSavedAfter(files.length, files[0]!.ctimeMs), isSavedAfter(100, 1), isSavedAfter(130, 1)]
+  expect(saved).toEqual([true, false, true])
+})
+
 test('still sends a file that grew after it was hashed, and notices one that was rewritten', async () => {
   const file = join(folderWith({ a: 'old' }), 'a')
   const [known, cache] = [localFile('a', file, statSync(file)), new HashCache(undefined, '')]
