@@ -120,6 +120,8 @@ export const OUT_OF_REACH: readonly (readonly [place: string, test: string | und
   ['aem/store/job-archive.ts ARCHIVE_BYTES_MAX', 'aem/store/job-archive'],
   ['aem/store/usage-ledger.ts USAGE_COUNT_MAX', 'aem/store/usage-ledger'],
   ['aem/client/folder/send-folder.ts UNASKED_BYTES_MAX', 'aem/data/folders/sending.e2e'],
+  ['aem/data/folders/scan/hash-cache.ts UNSAVED_BYTES_MAX', 'aem/data/folders/scan/local-snapshot'],
+  ['aem/data/folders/manifest.ts EDGES_BYTES_MAX', 'aem/data/folders/manifest'],
   ['aem/data/store/folder-store.ts SEEN_MS_MAX', 'aem/data/store/folder-store'],
   ['aem/execution/folders/spare-copies.ts UNSCANNED_MS_MAX', 'aem/execution/folders/reuse'],
   ['aem/execution/folders/unit-folders.ts AMENDED_SHARE_MAX', 'aem/execution/folders/reuse'],

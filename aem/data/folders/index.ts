@@ -16,6 +16,8 @@ export {
   ENTRIES_COUNT_MAX,
   isContent,
   isSha256,
+  knowsPage,
+  positionsIn,
   sha256Of,
   sizeOfChunks,
   type Chunk,

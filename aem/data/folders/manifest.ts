@@ -17,6 +17,8 @@ import { TimeSlice } from './time-slice.ts'
 export const ENTRIES_COUNT_MAX = 1_000_000
 const MANIFEST_BYTES_MAX = 256 * 1024 ** 2
 const NEWLINE = 0x0a
+/** The longest partial lines at the ends of a page that stay in memory. A page with longer ones is read again. */
+const EDGES_BYTES_MAX = 16 * 1024
 
 export interface Chunk {
   readonly sha256: string
@@ -91,6 +93,18 @@ export function sizeOfChunks(chunks: readonly Chunk[]): number {
   return chunks.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
+/** Returns the position in `other` of each path of a manifest, or -1. */
+export function positionsIn(other: Manifest, { entries }: Manifest): Int32Array {
+  const positions = new Int32Array(entries.length)
+  // Similar manifests share runs of entries, which need no look-up.
+  for (let [at, from] = [0, -1]; at < entries.length; at++) {
+    const entry = entries[at]!
+    from = other.entries[from + 1] === entry ? from + 1 : (other.positions.get(entry.path) ?? -1)
+    positions[at] = from
+  }
+  return positions
+}
+
 /** Returns a snapshot's hash and version, and its root and manifest chunks by hash. */
 export function encodeManifest(
   entries: readonly Entry[],
@@ -127,22 +141,36 @@ export function decodeRoot(root: Uint8Array): { version: 1 | 2; pages: Chunk[] }
 
 /** A manifest that was read from its pages. */
 export interface DecodedManifest extends Manifest {
-  /** The positions of the entries that each page holds after its first newline, by the page's hash. */
-  readonly pages: ReadonlyMap<string, { readonly from: number; readonly to: number }>
+  /** By the page's hash. */
+  readonly pages: ReadonlyMap<string, DecodedPage>
+}
+
+interface DecodedPage {
+  /** The positions of the entries that the page holds after its first newline. */
+  readonly from: number
+  readonly to: number
+  /** Its bytes up to the first newline and after the last, which belong to lines that may span pages. */
+  readonly edges: readonly [first: Uint8Array, last: Uint8Array] | undefined
+}
+
+/** Returns whether `decodeManifest` needs only the hash of a page. */
+export function knowsPage(earlier: DecodedManifest | undefined, version: 1 | 2 | undefined, sha256: string): boolean {
+  return earlier?.version === version && earlier?.pages.get(sha256)?.edges !== undefined
 }
 
 /**
  * Parses an untrusted manifest. Every path in the result is unique and has only directories above it, never a link.
- * The entries in the pages that `earlier` has too are shared with it, and are not parsed again.
+ * The entries in the pages that `earlier` has too are shared with it, and are not parsed again. A page for which
+ * `knowsPage` is true may be given as its hash.
  */
 export async function decodeManifest(
-  pages: Iterable<Uint8Array>,
+  pages: Iterable<Uint8Array | string>,
   version: 1 | 2 = 1,
   earlier?: DecodedManifest,
 ): Promise<DecodedManifest> {
   const entries: Entry[] = []
   const positions = new Map<string, number>()
-  const ranges = new Map<string, { from: number; to: number }>()
+  const ranges = new Map<string, DecodedPage>()
   const [decoder, slice] = [new TextDecoder(), new TimeSlice()]
   const textOf = (part: Uint8Array): string => decoder.decode(part, { stream: true })
   let [rest, bytes, checkedParent] = ['', 0, '']
@@ -162,25 +190,33 @@ export async function decodeManifest(
     add(entry)
   }
   for (const page of pages) {
-    const [start, end] = [page.indexOf(NEWLINE) + 1, page.lastIndexOf(NEWLINE) + 1]
-    if (start > 0) {
-      addLine(rest + textOf(page.subarray(0, start)))
+    const sha256 = typeof page === 'string' ? page : sha256Of(page)
+    const known = earlier?.version === version ? earlier.pages.get(sha256) : undefined
+    const [first, last, lines] = typeof page === 'string' ? known!.edges! : splitPage(page)
+    if (first.length > 0) {
+      addLine(rest + textOf(first))
       rest = ''
     }
-    const [sha256, from] = [sha256Of(page), entries.length]
-    const known = earlier?.version === version ? earlier.pages.get(sha256) : undefined
+    const from = entries.length
     if (earlier && known) earlier.entries.slice(known.from, known.to).forEach(add)
     else
-      for (const line of textOf(page.subarray(start, end)).split('\n').slice(0, -1)) {
+      for (const line of textOf(lines!).split('\n').slice(0, -1)) {
         addLine(line)
         if (slice.isOver) await slice.next()
       }
-    ranges.set(sha256, { from, to: entries.length })
-    rest += textOf(page.subarray(end))
+    const isKept = first.length + last.length <= EDGES_BYTES_MAX
+    const edges = isKept ? ([new Uint8Array(first), new Uint8Array(last)] as const) : undefined
+    ranges.set(sha256, { from, to: entries.length, edges })
+    rest += textOf(last)
     if (slice.isOver) await slice.next()
   }
   if (rest !== '') throw malformed('the last line is incomplete')
   return { version, entries, positions, bytes, pages: ranges }
+}
+
+function splitPage(page: Uint8Array): readonly [first: Uint8Array, last: Uint8Array, lines: Uint8Array] {
+  const [start, end] = [page.indexOf(NEWLINE) + 1, page.lastIndexOf(NEWLINE) + 1]
+  return [page.subarray(0, start), page.subarray(end), page.subarray(start, end)]
 }
 
 function isEntry(entry: Entry, version: number): boolean {

@@ -10,6 +10,7 @@ import {
   chunksOf,
   decodeManifest,
   decodeRoot,
+  knowsPage,
   MISSING_COUNT_MAX,
   sha256Of,
   sizeOfChunks,
@@ -25,6 +26,7 @@ import {
 import { bytesText, type JobId } from '../../protocol/index.ts'
 import { ChunkFiles } from './chunk-files.ts'
 import { unlessMissing } from './chunk-packs.ts'
+import { listChunks, SnapshotChunks, spaceOf } from './snapshot-chunks.ts'
 
 /** Identifies a stored snapshot. Users share no content, so none can learn what another has stored. */
 export interface SnapshotName {
@@ -60,8 +62,7 @@ const SEEN_MS_MAX = 3_600_000
 
 interface Loaded {
   readonly manifest: DecodedManifest
-  /** The size of every chunk in the snapshot, including those of the manifest. */
-  readonly chunks: ReadonlyMap<string, number>
+  readonly chunks: SnapshotChunks
   /** The chunks of the root and the manifest. */
   readonly head: readonly Chunk[]
   /** The content that this node lacked at first, if that was little. Other nodes probably lack it too. */
@@ -173,8 +174,8 @@ export class FolderStore {
     return this.#chunksOf(owner).sizeOf(sha256) !== undefined
   }
 
-  /** Returns the size of each chunk of a snapshot, stored or not, or undefined until its manifest is stored. */
-  async listChunks(name: SnapshotName): Promise<ReadonlyMap<string, number> | undefined> {
+  /** Returns the chunks of a snapshot, stored or not, or undefined until its manifest is stored. */
+  async listChunks(name: SnapshotName): Promise<SnapshotChunks | undefined> {
     const found = await this.#load(name)
     if (Array.isArray(found)) return undefined
     this.#remember(name, found)
@@ -200,7 +201,7 @@ export class FolderStore {
     const [batch, slice] = [[] as Uint8Array[], new TimeSlice()]
     let bytesLeft = BATCH_BYTES_MAX
     for (const sha256 of hashes) {
-      if (!chunks.has(sha256)) throw new RoostError('DENIED', "the chunk is not part of the job's folder")
+      if (!(await chunks.has(sha256))) throw new RoostError('DENIED', "the chunk is not part of the job's folder")
       const data = this.read(name, sha256)
       bytesLeft -= data.length
       if (bytesLeft < 0) throw new RoostError('MESSAGE_TOO_LARGE', `the chunks exceed ${BATCH_BYTES_MAX} bytes`)
@@ -315,7 +316,8 @@ export class FolderStore {
   async #referencesOf(name: SnapshotName): Promise<readonly Chunk[]> {
     try {
       const found = await this.#load(name)
-      return Array.isArray(found) ? found : Array.from(found.chunks, ([sha256, bytes]) => ({ sha256, bytes }))
+      if (Array.isArray(found)) return found
+      return Array.from(await listChunks(found.manifest, found.head), ([sha256, bytes]) => ({ sha256, bytes }))
     } catch (thrown) {
       if (asRoostError(thrown).code.startsWith('MESSAGE_')) return []
       throw thrown
@@ -331,8 +333,8 @@ export class FolderStore {
     const base = this.#baseOf(name, found)
     found.seenAtMs = base?.seenAtMs ?? this.#options.wallMs()
     const [chunks, slice] = [[] as Chunk[], new TimeSlice()]
-    for (const [sha256, bytes] of found.chunks) {
-      if (base?.chunks.get(sha256) === bytes) continue
+    const unseen = await (base ? listChunks(found.manifest, found.head, base.manifest) : found.chunks.sizes())
+    for (const [sha256, bytes] of unseen) {
       if (files.sizeOf(sha256) !== bytes) chunks.push({ sha256, bytes })
       if (slice.isOver) await slice.next()
     }
@@ -342,7 +344,7 @@ export class FolderStore {
     return {
       chunks: chunks.slice(0, MISSING_COUNT_MAX),
       bytes: sizeOfChunks(chunks),
-      folderBytes: spaceOf(chunks, found.manifest),
+      folderBytes: await spaceOf(chunks, found.manifest, base?.manifest),
     }
   }
 
@@ -389,21 +391,17 @@ export class FolderStore {
     const { version, pages } = root ? decodeRoot(root) : { version: undefined, pages: [] }
     const own = [{ sha256: name.sha256, bytes: root?.length ?? CHUNK_BYTES }, ...pages]
     if (!root || !pages.every(({ sha256 }) => this.has(name, sha256))) return own
-    const texts = pages.map(({ sha256 }) => files.read(sha256))
+    const earlier = this.#closestTo(name, own, () => true)?.manifest
+    const texts = pages.map(({ sha256 }) => (knowsPage(earlier, version, sha256) ? sha256 : files.read(sha256)))
     if (!texts.every((text) => text !== undefined)) return own
-    const decoding = this.#decode(name, own, texts, version).finally(() => this.#decoding.delete(key))
+    const decoding = decodeManifest(texts, version, earlier)
+      .then(async (manifest): Promise<Loaded> => {
+        const chunks = await SnapshotChunks.of(manifest, own, earlier)
+        return this.#loaded.get(key) ?? { manifest, chunks, head: own, isComplete: false, seenAtMs: 0 }
+      })
+      .finally(() => this.#decoding.delete(key))
     this.#decoding.set(key, decoding)
     return decoding
-  }
-
-  async #decode(name: SnapshotName, head: Chunk[], pages: Uint8Array[], version: 1 | 2 | undefined): Promise<Loaded> {
-    const manifest = await decodeManifest(pages, version, this.#closestTo(name, head, () => true)?.manifest)
-    const [chunks, slice] = [new Map(head.map(({ sha256, bytes }) => [sha256, bytes])), new TimeSlice()]
-    for (const entry of manifest.entries) {
-      if (entry.type === 'file') for (const { sha256, bytes } of chunksOf(entry)) chunks.set(sha256, bytes)
-      if (slice.isOver) await slice.next()
-    }
-    return this.#loaded.get(snapshotKey(name)) ?? { manifest, chunks, head, isComplete: false, seenAtMs: 0 }
   }
 
   #remember(name: SnapshotName, loaded: Loaded): void {
@@ -427,15 +425,6 @@ export class FolderStore {
     const { bavail, blocks, bsize } = await statfs(this.root)
     return Math.max(0, bavail * bsize - Math.min(FREE_BYTES_MIN, FREE_SHARE_MIN * blocks * bsize))
   }
-}
-
-/** Returns how many bytes of a folder consist of these chunks. */
-function spaceOf(chunks: readonly Chunk[], { entries }: Manifest): number {
-  if (chunks.length === 0) return 0
-  const sizes = new Map(chunks.map(({ sha256, bytes }) => [sha256, bytes]))
-  let bytes = 0
-  for (const entry of entries) if (entry.type === 'file') for (const name of entry.chunks) bytes += sizes.get(name) ?? 0
-  return bytes
 }
 
 export function snapshotKey({ owner, sha256 }: SnapshotName): string {

@@ -25,6 +25,7 @@ import {
   chunksOf,
   diskPath,
   parentOf,
+  positionsIn,
   readTarget,
   TimeSlice,
   type Chunk,
@@ -99,7 +100,7 @@ export class WorkingCopy {
   /** Returns this copy with another manifest. The caller removes and restores the entries in which they differ. */
   withManifest(manifest: Manifest): WorkingCopy {
     const copy = new WorkingCopy(manifest)
-    copy.#positionsIn(this).forEach((from, at) => {
+    positionsIn(this.manifest, manifest).forEach((from, at) => {
       if (from >= 0) copy.#stamps.copy(at, this.#stamps, from)
     })
     return copy
@@ -122,7 +123,10 @@ export class WorkingCopy {
 
   /** Yields what turns the baseline of `previous` into that of this copy. */
   *amendmentsTo(previous: WorkingCopy): Generator<Amendment, void, void> {
-    const [sources, isListed] = [this.#positionsIn(previous), new Uint8Array(previous.manifest.entries.length)]
+    const [sources, isListed] = [
+      positionsIn(previous.manifest, this.manifest),
+      new Uint8Array(previous.manifest.entries.length),
+    ]
     for (let at = 0; at < sources.length; at++) {
       const from = sources[at]!
       if (from >= 0) isListed[from] = 1
@@ -226,7 +230,7 @@ export class WorkingCopy {
     needs: Uint8Array,
     slice: TimeSlice,
   ): Promise<void> {
-    const [sources, before] = [this.#positionsIn(previous), previous.manifest.entries]
+    const [sources, before] = [positionsIn(previous.manifest, this.manifest), previous.manifest.entries]
     const isKept = new Uint8Array(before.length)
     for (let at = 0; at < sources.length; at++) {
       const from = sources[at]!
@@ -255,19 +259,6 @@ export class WorkingCopy {
   #markParent(path: string, needs: Uint8Array): void {
     const at = this.manifest.positions.get(parentOf(path))
     if (at !== undefined && needs[at] === NEEDS_NOTHING) needs[at] = NEEDS_ATTRIBUTES
-  }
-
-  /** Returns the position of each entry's path in another copy, or -1. */
-  #positionsIn({ manifest: other }: WorkingCopy): Int32Array {
-    const { entries } = this.manifest
-    const positions = new Int32Array(entries.length)
-    // Similar manifests share runs of entries, which need no look-up.
-    for (let [at, from] = [0, -1]; at < entries.length; at++) {
-      const entry = entries[at]!
-      from = other.entries[from + 1] === entry ? from + 1 : (other.positions.get(entry.path) ?? -1)
-      positions[at] = from
-    }
-    return positions
   }
 
   #entryAt(path: string): Entry | undefined {

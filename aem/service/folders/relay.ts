@@ -155,7 +155,7 @@ async function* streamChunks(share: Share, hashes: readonly string[]): AsyncGene
   yield* waitUntil(share, async () => (await store.listChunks(name)) !== undefined)
   const listed = await store.listChunks(name)
   for (const sha256 of hashes) {
-    if (!listed?.has(sha256)) throw new RoostError('DENIED', 'the chunk is not part of the snapshot')
+    if (!(await listed?.has(sha256))) throw new RoostError('DENIED', 'the chunk is not part of the snapshot')
     if (!store.has(name, sha256)) {
       yield* await flush()
       yield* waitUntil(share, () => store.has(name, sha256))

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import {
   decodeManifest,
+  knowsPage,
+  sha256Of,
   decodeRoot,
   encodeManifest,
   type Chunking,
@@ -54,4 +56,20 @@ test('has version 2 only if it lists sizes, and refuses later versions', async (
   expect(String(chunks.get(sha256))).toMatch(/^{"size":\d+,"chunks":\["\w{64}"]}$/)
   expect(await roundTrip([sized(3, [1, 2])])).toMatchObject({ version: 2, bytes: 3 })
   expect(() => decodeRoot(Buffer.from('{"version":3,"size":0,"chunks":[]}'))).toThrow('newer version')
+})
+
+test('takes a known page by its hash wherever it was cut, unless it ends in a very long line', async () => {
+  const lines = ['é', 'ü', 'x'.repeat(20_000), 'ö', 'ä'].map(
+    (path) => `${JSON.stringify({ type: 'directory', path, mode: 0o755, mtimeMs: 0 })}\n`,
+  )
+  const text = Buffer.from(lines.join(''))
+  for (let cut = 1; cut < 130; cut++) {
+    const pages = [text.subarray(0, cut), text.subarray(cut, -cut), text.subarray(-cut)]
+    const earlier = await decodeManifest(pages, 2)
+    const given = pages.map((page) => (knowsPage(earlier, 2, sha256Of(page)) ? sha256Of(page) : page))
+    expect(given.map((page) => typeof page)).toEqual(['string', expect.any(String), 'string'])
+    if (cut === 129) expect(given[1]).toBe(pages[1])
+    expect(await decodeManifest(given, 2, earlier)).toEqual(earlier)
+    expect(knowsPage(earlier, 1, sha256Of(pages[0]!))).toBe(false)
+  }
 })

@@ -1,8 +1,16 @@
 import { appendFileSync, globSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
-import { CHUNK_BYTES, encodeManifest, sha256Of, transfer, type Entry } from '../../../../aem/data/folders/index.ts'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import {
+  CHUNK_BYTES,
+  decodeRoot,
+  encodeManifest,
+  sha256Of,
+  transfer,
+  type Entry,
+} from '../../../../aem/data/folders/index.ts'
 import type { FolderStore, SnapshotName } from '../../../../aem/data/store/index.ts'
+import { ChunkFiles } from '../../../../aem/data/store/chunk-files.ts'
 import { folderWith, openStore, upload } from '../folders/fixture.ts'
 
 const HOUR_MS = 3_600_000
@@ -91,6 +99,20 @@ test('after an edit, parses only the changed pages of the manifest', async () =>
   expect(after.sentBytes).toBe(2)
   expect(edited.entries[1]).toBe(old.entries[1])
   expect(edited).toEqual(await openStore({}, store.root).manifest(after))
+})
+
+test('after an edit, reads only the changed pages, and still serves every chunk', async () => {
+  const store = openStore()
+  const before = await storeEdit(store, 'a')
+  const read = vi.spyOn(ChunkFiles.prototype, 'read')
+  onTestFinished(() => read.mockRestore())
+  const after = await storeEdit(store, 'bb')
+  const names = read.mock.calls.map(([sha256]) => sha256)
+  const { pages } = decodeRoot(store.read(before, before.sha256))
+  expect(pages.length).toBeGreaterThan(2)
+  expect(pages.filter(({ sha256 }) => names.includes(sha256))).toEqual([])
+  expect((await store.readBatch(after, [sha256Of('bb'), sha256Of('first')])).map(String)).toEqual(['bb', 'first'])
+  await expect(store.readBatch(after, [sha256Of('a')])).rejects.toMatchObject({ code: 'DENIED' })
 })
 
 test.for(['damage', 'an emptied store', 'an hour'])('checks unchanged chunks again after %s', async (event) => {
