@@ -1,7 +1,7 @@
 import { closeSync, readSync } from 'node:fs'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { free, KeyedMutex } from '../../../overlay/index.ts'
-import { chunksOf, sha256Of, TimeSlice, type FileEntry, type Missing } from '../../data/folders/index.ts'
+import { chunksOf, sha256Of, TimeSlice, type Entry, type FileEntry, type Missing } from '../../data/folders/index.ts'
 import { snapshotKey, type FolderStore, type SnapshotName } from '../../data/store/index.ts'
 import { changesIn, openWithin, type Sandbox } from '../../execution/results/index.ts'
 
@@ -46,7 +46,9 @@ export class ResultChunks {
   }
 
   async #search(name: SnapshotName, wanted: Set<string>, sandboxes: readonly Sandbox[]): Promise<void> {
-    const files = (await this.#store.manifest(name)).entries.filter((entry) => entry.type === 'file')
+    const isWanted = (entry: Entry): entry is FileEntry =>
+      entry.type === 'file' && entry.chunks.some((chunk) => wanted.has(chunk))
+    const files = (await this.#store.manifest(name)).entries.filter(isWanted)
     const byPath = new Map(files.map((file) => [file.path, file]))
     // A result keeps its size and time if it is renamed, or sent from another directory.
     const byStamp = new Map(files.map((file) => [`${file.size} ${Math.round(file.mtimeMs)}`, file]))
