@@ -1,8 +1,8 @@
-import { appendFileSync, existsSync, lstatSync, renameSync, rmSync, writeFileSync, type Stats } from 'node:fs'
+import { existsSync, lstatSync, renameSync, rmSync, writeFileSync, type Stats } from 'node:fs'
 import { open, readFile, rm } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
+import { mapDiskError, writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
 import { NAME_CHARS_MAX } from '../../data/disk/index.ts'
 import { diskPath, listNames, parentOf, readTarget, TimeSlice } from '../../data/folders/index.ts'
 import { ENTRIES_COUNT_MAX, type Base, type ResultEntry } from '../../data/results/index.ts'
@@ -96,7 +96,7 @@ export async function storeBaseline(sandbox: Sandbox, stamps: Iterable<Amendment
   const [file, partial] = [join(sandbox.path, BASELINE), join(sandbox.path, `${BASELINE}.part`)]
   const count = await writeStamps(partial, stamps, 'w', (json, at) => (at === 0 ? '[' : ',') + json)
   if (count === 0) return
-  appendFileSync(partial, ']')
+  writePiece(partial, ']', 'a')
   renameSync(partial, file)
 }
 
@@ -115,7 +115,7 @@ async function writeStamps(
   const slice = new TimeSlice()
   let [piece, flag, count, isRecent] = ['', firstFlag, 0, false]
   const flush = (): void => {
-    writeFileSync(file, piece, { flag, mode: 0o600 })
+    writePiece(file, piece, flag)
     ;[piece, flag] = ['', 'a']
   }
   for (const row of stamps) {
@@ -130,6 +130,14 @@ async function writeStamps(
   // A write within the same tick would leave the file's time unchanged.
   if (isRecent) await setTimeout(CLOCK_TICK_MS)
   return count
+}
+
+function writePiece(file: string, piece: string, flag: 'w' | 'a'): void {
+  try {
+    writeFileSync(file, piece, { flag, mode: 0o600 })
+  } catch (thrown) {
+    throw mapDiskError(thrown, file)
+  }
 }
 
 async function loadBaseline(path: string): Promise<Map<string, Stamp>> {

@@ -19,7 +19,7 @@ test.each([
   const opened = { manifest, read: (chunk: string) => store.read(stored, chunk), [Symbol.dispose]() {} }
   const directory = new UnitDirectory(folderWith({ 'work/': '' }))
   const access = { bytesMax: Infinity, open: async () => opened }
-  const folders = new UnitFolders({ root: directory.path, log: { debug() {} }, folders: access } as never)
+  const folders = new UnitFolders({ root: directory.path, log: { debug() {} }, folders: access } as never, {} as never)
   const order = {
     folder: { snapshot: { bytes: manifest.bytes } },
     limits: {},
