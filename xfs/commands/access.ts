@@ -23,14 +23,16 @@ export async function access(
   const grid = new GridFiles(context)
   const changes = [
     ...(removeAll ? [{ of: 'mask', isDefault: false } as const] : []),
-    ...(removeDefault ? [{ of: 'mask', isDefault: true } as const] : []),
     ...(await Promise.all(words.map(changeOf).map((change) => withMemberId(context, change)))),
   ]
   const files: { readonly path: string; readonly entries: readonly string[] }[] = []
   for (const location of await expand(grid, [path])) {
-    const entry = await (changes.length === 0
-      ? grid.lookup(location)
-      : grid.change(location.volume, { type: 'set-access', path: location.path, changes }))
+    const apply = (some: Change[]): Promise<FileEntry | undefined> =>
+      grid.change(location.volume, { type: 'set-access', path: location.path, changes: some })
+    // A command that removes the default ACL would ignore new default entries.
+    if (removeDefault || (removeAll && (await grid.lookup(location))?.defaults))
+      await apply([{ of: 'mask', isDefault: true }])
+    const entry = await (changes.length === 0 ? grid.lookup(location) : apply(changes))
     files.push({ path: textOf(location), entries: accessText(entry!) })
   }
   output.document({ files })

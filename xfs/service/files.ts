@@ -8,6 +8,7 @@ import {
   OBJECT_BYTES_MAX,
   SMALL_OBJECT_BYTES_MAX,
   VolumeSession,
+  withoutStrayMask,
   type Entry,
   type FileReader,
   type FileWriter,
@@ -190,7 +191,7 @@ export class Files {
   async change(name: string, change: FileChange, member: Member): Promise<FileEntry | undefined> {
     const volume = this.#use(name, member)
     if (change.type === 'remove') return void (await volume.execute('done', commandOf(change)))
-    const { entry } = await volume.execute('entry', commandOf(change))
+    const { entry } = await volume.execute('entry', await completed(volume, commandOf(change)))
     // In older formats, a pin postpones the expiry even if it is removed early. Old replicas leave no other choice.
     if (entry.pins && entry.lifetimeMs !== undefined && ((await volume.known()).format ?? 1) < HISTORY_FORMAT)
       await volume.execute('done', { type: 'upgrade', format: HISTORY_FORMAT }).catch((thrown: unknown) => {
@@ -326,6 +327,13 @@ function commandOf(change: FileChange): Command {
   const { path, ...rest } = change
   const mode = rest.type === 'make-directory' && { mode: 0o755 }
   return { ...mode, ...rest, place: { path } } as Command
+}
+
+/** Adds what a command that removes ACL entries needs so that it widens no mode. */
+async function completed(volume: VolumeSession, command: Command): Promise<Command> {
+  if (command.type !== 'set-access' || command.changes.every(({ rights }) => rights !== undefined)) return command
+  const { entry } = await volume.query('entry', { type: 'look', place: command.place, isLink: false })
+  return { ...command, changes: withoutStrayMask(entry, command.changes) }
 }
 
 /** Converts a catalog entry to its API form. */

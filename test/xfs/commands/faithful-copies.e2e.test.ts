@@ -133,6 +133,17 @@ test('snap restore, cp -a, mv and an archive keep owners, groups, attributes and
   expect(await describe('v', '/p/d')).toEqual(original)
 })
 
+test('acl --remove-all removes both ACLs, and does not leave the mask as the rights of a group', async () => {
+  await fs('mkdir v:/plain')
+  await fs(`acl v:/plain user:${ANN}:rwx default:user:${ANN}:rwx`)
+  await fs('acl --remove-all v:/plain')
+  expect(await entryOf('v', '/plain')).toMatchObject({ mode: 0o755 })
+  expect(await entryOf('v', '/plain')).not.toHaveProperty('defaults')
+  await fs(`acl v:/plain default:user:${ANN}:rwx`)
+  await fs(`acl --remove-all v:/plain default:user:${ANN}:r`)
+  expect(await entryOf('v', '/plain')).toMatchObject({ defaults: { members: { [ANN]: 4 } } })
+})
+
 test.each([
   ['directory', ['/d']],
   ['files', ['/d/a', '/d/b']],

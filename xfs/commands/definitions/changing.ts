@@ -83,7 +83,7 @@ export function registerChanging(fs: Command, context: CommandContext): void {
     .description('show or change access control lists, using getfacl and setfacl syntax')
     .argument('<path>', PATH)
     .argument('[entries...]', 'entries to set (user:NAME:rw, default:user:NAME:rwx, mask::r) or remove (-user:NAME)')
-    .option('--remove-all', 'remove all entries for individual members')
+    .option('--remove-all', 'remove the ACL and the default ACL, like setfacl -b')
     .option('--remove-default', "remove a directory's default ACL")
     .allowUnknownOption()
     .action(async (path: string, entries: string[], options: AccessOptions) =>

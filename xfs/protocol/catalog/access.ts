@@ -112,11 +112,27 @@ export function accessChangesFor(
   ].map((change) => ({ ...change, isDefault }))
 }
 
+/**
+ * Completes changes that remove the ACL of an entry without a group, so that the mask does not stay as the group bits.
+ * Without a group entry, a later group gets the rights of others. `changedAccess` cannot do this, because all replicas
+ * must compute the same mode.
+ */
+export function withoutStrayMask(
+  { mode, members = {}, group }: Pick<Access, 'mode' | 'members' | 'group'>,
+  changes: readonly AccessChange[],
+): readonly AccessChange[] {
+  const own = changes.filter(({ isDefault }) => !isDefault)
+  const setsMask = own.some(({ of, rights: given }) => of === 'mask' && given !== undefined)
+  if (group || setsMask || Object.keys(members).length === 0) return changes
+  if (Object.keys(changedList({ mode, members }, own, group).members).length > 0) return changes
+  return [...changes, { of: 'mask', isDefault: false, rights: (members[GROUP] ?? mode) & (mode >> 3) & 7 }]
+}
+
 const SHIFTS = { owner: 6, mask: 3, other: 0 } as const
 
 function changedList(
   list: { readonly mode: number; readonly members: MemberRights },
-  changes: readonly NumberedChange[],
+  changes: readonly (NumberedChange | AccessChange)[],
   group: string | undefined,
 ): { readonly mode: number; readonly members: MemberRights } {
   const members = changes.some(isEnd) ? {} : { ...list.members }
@@ -142,6 +158,6 @@ function changedList(
   return { mode, members }
 }
 
-function isEnd({ of, rights: given }: NumberedChange): boolean {
+function isEnd({ of, rights: given }: Pick<AccessChange, 'of' | 'rights'>): boolean {
   return of === 'mask' && given === undefined
 }

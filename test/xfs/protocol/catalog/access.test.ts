@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { accessText, changeOf } from '../../../../xfs/commands/access.ts'
-import { mayUse, type AccessChange, type Right } from '../../../../xfs/protocol/catalog/access.ts'
+import { mayUse, withoutStrayMask, type AccessChange, type Right } from '../../../../xfs/protocol/catalog/access.ts'
 import { foundIn, CatalogFixture, OTHER, OWNER, STORE } from './catalog-fixture.ts'
 
 const place = (path: string) => ({ place: { path } })
@@ -43,6 +43,23 @@ describe('an ACL', () => {
     const changes = [{ of: 'mask', isDefault: false } as const, changeOf(`u:${OTHER}:x`) as AccessChange]
     expect(fixture.execute({ type: 'set-access', ...place('/f'), changes })).toMatchObject({ entry: { mode: 0o610 } })
     for (const word of ['g:lab:r', 'user:ann', 'u::', '-u::r', 'mask:12D3:r']) expect(() => changeOf(word)).toThrow()
+  })
+
+  test.each([
+    [0o755, 'u:OTHER:rwx', 0o755],
+    [0o700, 'u:OTHER:rwx', 0o700],
+    [0o755, 'u:OTHER:rwx m::r', 0o745],
+    [0o700, 'u:OTHER:rwx g::rx', 0o750],
+  ])('on mode %i without a group, `%s` leaves no mask behind', (mode, words, expected) => {
+    const removals = [{ of: 'mask', isDefault: false } as const, changeOf(`-u:${OTHER}`) as AccessChange]
+    for (const removal of words.includes(' ') ? removals.slice(0, 1) : removals) {
+      const fixture = new CatalogFixture()
+      fixture.execute({ type: 'make-directory', ...place('/d'), mode })
+      setAccess(fixture, '/d', ...words.split(' '))
+      const { entry } = fixture.query({ type: 'look', ...place('/d'), isLink: false }) as never
+      const reply = fixture.execute({ type: 'set-access', ...place('/d'), changes: withoutStrayMask(entry, [removal]) })
+      expect(reply).toMatchObject({ entry: { mode: expected } })
+    }
   })
 
   test('is checked on every access, and only the owner can change it', () => {
