@@ -101,7 +101,8 @@ export async function planRerun(
     raw: mergeFields(raw, await linkedFilesFor(context, past.description)),
     repeats: { id: past.id, isPartial: elements !== undefined },
   })
-  const linked = (await withEarlierResults(context, unlinked)).raw as JobFields
+  const original = recipe ? undefined : stored.description
+  const linked = (await withEarlierResults(context, unlinked, [], original)).raw as JobFields
   const continued = {
     ...unlinked,
     raw: startsOver ? linked : withContinuation(context, past, linked, { failed, deps }),

@@ -1,5 +1,4 @@
 import { realpath } from 'node:fs/promises'
-import { asRoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import {
   EARLIER_JOBS_MAX,
@@ -9,6 +8,7 @@ import {
   SAME_ELEMENT,
   submittedIdOf,
   type Dependency,
+  type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
 import { Journal } from '../../data/results/index.ts'
@@ -16,7 +16,8 @@ import type { JobList, ResultPlan } from '../../service/index.ts'
 import { requestJson, shortId, type Submittable } from '../../client/index.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
 import { withoutChangedResults } from './changed-results.ts'
-import { findPlan } from './plan.ts'
+import { ownPlan } from './plan.ts'
+import { fitToStoredFolder } from './stored-chain.ts'
 
 /** How many jobs with a singleton's name are checked for its folder. */
 const NAMESAKES_COUNT_MAX = 10
@@ -25,12 +26,13 @@ const NAMESAKES_COUNT_MAX = 10
  * Lets a job see what its dependencies wrote, as it would on a shared file system. Lists those that ran in a copy of
  * the same folder in `stage.results`, after the jobs that they built on, and warns about the others. A partial
  * rerun of an array comes after the runs that have its other elements. `pipeline` has the jobs that are being
- * submitted with this one.
+ * submitted with this one. `original` is the job whose stored folder a rerun uses.
  */
 export async function withEarlierResults(
   context: CommandContext,
   job: Submittable,
   pipeline?: readonly string[],
+  original?: JobDescription,
 ): Promise<Submittable> {
   const { stage, after = [], singleton, name, array } = readDescription(job.raw)
   if (!stage.here || stage.results) return job
@@ -54,9 +56,10 @@ export async function withEarlierResults(
   }
   for (const reference of results) if (await isReplaced(context, reference, results)) results.delete(reference)
   if (results.size === 0) return job
-  if (results.size > EARLIER_JOBS_MAX)
+  const listed = original?.stage.results ? await fitToStoredFolder(context, original, [...results]) : [...results]
+  if (listed.length > EARLIER_JOBS_MAX)
     context.output.progress(`${name} sees only the files of the last ${EARLIER_JOBS_MAX} jobs in its chain`, 'warning')
-  const raw = mergeFields(job.raw as JobFields, { stage: { results: [...results].slice(-EARLIER_JOBS_MAX) } })
+  const raw = mergeFields(job.raw as JobFields, { stage: { results: listed.slice(-EARLIER_JOBS_MAX) } })
   return withoutChangedResults(context, { ...job, raw }, pipeline)
 }
 
@@ -81,13 +84,6 @@ async function lastNamesake(context: CommandContext, name: string, directory: st
       return new Journal(context.stateDir, directory).hasFetched(id) ? [] : [{ job: id, on: 'any' }]
   }
   return []
-}
-
-function ownPlan(context: CommandContext, id: string): Promise<ResultPlan | undefined> {
-  return findPlan(context, id).catch((thrown: unknown) => {
-    if (asRoostError(thrown).code === 'DENIED') return undefined
-    throw thrown
-  })
 }
 
 async function ranInCopyOf({ folder }: ResultPlan, directory: string): Promise<boolean> {

@@ -12,9 +12,10 @@ export async function withEarlierResults(
   context: CommandContext,
   job: Submittable,
   pipeline?: readonly string[],
+  original?: JobDescription,
 ): Promise<Submittable> {
   const { after, singleton } = job.raw as JobFields
-  return after || singleton ? (await import('./chain.ts')).withEarlierResults(context, job, pipeline) : job
+  return after || singleton ? (await import('./chain.ts')).withEarlierResults(context, job, pipeline, original) : job
 }
 
 /** Lets the folder stand in for the earlier jobs whose fetched results the user has changed (changed-results.ts). */

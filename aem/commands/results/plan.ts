@@ -71,3 +71,11 @@ export function missingUnitsError({ missingCount, id }: ResultPlan): RoostError 
 export function unitDirectory({ unitsCount }: ResultPlan, { element, index }: ResultUnit): string {
   return [element ?? [], unitsCount > 1 ? index : []].flat().join('/')
 }
+
+/** Returns a job's plan, or undefined if it belongs to another user. */
+export function ownPlan(context: CommandContext, id: string): Promise<ResultPlan | undefined> {
+  return findPlan(context, id).catch((thrown: unknown) => {
+    if (asRoostError(thrown).code === 'DENIED') return undefined
+    throw thrown
+  })
+}

@@ -91,6 +91,34 @@ test("rerun --same starts from the files of a dependency's rerun", async () => {
   expect((await project.sh('roost logs @last')).stdout).toBe('new\n')
 })
 
+test.each(['b', 'a b'])('rerun --same of a job after %s keeps the deletions of a repeated step', async (after) => {
+  const project = new Project(owner, {
+    'jobs.yaml': pipeline(
+      { name: 'a', run: 'mkdir o; touch o/kept o/temporary' },
+      { name: 'b', run: 'rm -f o/temporary; echo $ROOST_JOB >o/id', after: 'a' },
+      { name: 'c', run: 'ls o; cat o/id', after: after.split(' ') },
+    ),
+  })
+  const [, b, c] = (await project.sh('roost submit --wait jobs.yaml')).stdout.split('\n')
+  const again = (await project.sh(`roost rerun --detach ${b}`)).stdout
+  const outcome = await project.sh(`roost rerun --same ${c}`)
+  expect(outcome, outcome.stderr).toMatchObject({ status: 0, stdout: `id\nkept\n${again}` })
+})
+
+test('rerun --same lacks a result that the original lacked, after another dependency was repeated', async () => {
+  const project = new Project(owner, {
+    'jobs.yaml': pipeline(
+      { name: 'a', run: 'mkdir o; touch o/kept o/gone' },
+      { name: 'b', run: 'true' },
+      { name: 'c', run: 'ls o', after: ['a', 'b'] },
+    ),
+  })
+  const [, b, c] = (await project.sh('roost submit --wait jobs.yaml')).stdout.split('\n')
+  const second = (await project.sh(`rm o/gone; roost rerun --detach ${c}`)).stdout.trim()
+  const outcome = await project.sh(`roost rerun ${b} && roost rerun --same ${second}`)
+  expect(outcome, outcome.stderr).toMatchObject({ status: 0, stdout: 'kept\n' })
+})
+
 test('a dependant and get have the newest result of every element after several partial reruns', async () => {
   const project = new Project(owner, {
     'el.sh': 'i=$ROOST_ARRAY_INDEX; echo half >part$i; grep -q $i good && echo $i$(cat tag) >part$i',
