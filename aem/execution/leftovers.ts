@@ -29,11 +29,6 @@ export function leavesHelpers({ tasks, index, count, checkpoint }: UnitOrder): b
   )
 }
 
-/** Returns the prefix that watches a command inside its PID namespace. `root` is where the view has its `proc`. */
-export function watchLeftoversPrefix(root: string): string[] {
-  return ['/bin/sh', '-c', REPORT_LEFTOVERS + SCRIPTS['watch-leftovers.sh'], 'roost-watch', `${root}/proc`]
-}
-
 /** Returns the warning of an ended unit whose stderr, in this file, reports leftover processes. */
 export function leftoversWarningIn(stderr: string): string | undefined {
   let fd: number | undefined

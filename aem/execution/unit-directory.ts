@@ -36,7 +36,7 @@ import type { GpuAccess, Relay, SharedMount, UnitUser } from './isolation/index.
 import { PeersFiles } from './peers.ts'
 import { readMark, type ProcessMark, type Remover } from './system/index.ts'
 import { ACCOUNT_BLANK, parseAccount, parseEarlier } from './metering/index.ts'
-import { EXIT_RECORD_BLANK, readWrapperFailure } from './shim/index.ts'
+import { EXIT_RECORD_BLANK, hasExitedItself, readWrapperFailure } from './shim/index.ts'
 
 /**
  * The on-disk state of one unit:
@@ -290,7 +290,7 @@ export class UnitDirectory {
   readExit(): UnitExit | undefined {
     try {
       const text = readFileSync(this.#file('exit'), 'utf8')
-      const exit = parseExit(text)
+      const exit = parseExit(text, this.path)
       const hasFailed = exit?.kind === 'exited' && exit.code !== 0
       const failure = /^failed (.+)\n/m.exec(text)?.[1] ?? (hasFailed && readWrapperFailure(this.path, exit.code))
       if (failure) return setupFailure(failure)
@@ -535,14 +535,15 @@ export class UnitDirectory {
 
 /**
  * Parses `exited 3 .`, `timeout 143 .`, `oom 137 .` or `unleased 143 .`; the full stop marks a complete record. A
- * status above 128 means a signal unless `itself` follows.
+ * status above 128 means a signal unless `itself` follows, or the wrapper's record in `directory` says so.
  */
-function parseExit(text: string): UnitExit | undefined {
+function parseExit(text: string, directory: string): UnitExit | undefined {
   const match = /^(exited|timeout|oom|unleased) (\d{1,3}) \.\s(itself)?/.exec(text)
   if (!match) return undefined
   if (match[1] !== 'exited') return { kind: match[1] as 'timeout' | 'oom' | 'unleased' }
   const status = Number(match[2])
-  const signal = match[3] ? undefined : SIGNAL_BY_NUMBER.get(status - 128)
+  const isOwnCode = status <= 128 || match[3] !== undefined || hasExitedItself(directory)
+  const signal = isOwnCode ? undefined : SIGNAL_BY_NUMBER.get(status - 128)
   return signal === undefined ? { kind: 'exited', code: status } : { kind: 'signalled', signal }
 }
 

@@ -31,7 +31,8 @@ import {
   type SandboxSource,
 } from './staging/index.ts'
 import { destroyTicket, ticketVariables, type KerberosTickets } from './kerberos/index.ts'
-import { leavesHelpers, watchLeftoversPrefix } from './leftovers.ts'
+import { hostWatchPrefix, isolatedWatchPrefix } from './exit-watch.ts'
+import { leavesHelpers } from './leftovers.ts'
 import {
   APPTAINER_STAND_IN_PATH,
   writeApptainerFiles,
@@ -337,7 +338,9 @@ export class UnitSetup {
       needsFiles: order.checkpoint?.tool !== undefined,
       ...(unit.cgroup && { cgroup: unit.cgroup.shimLines }),
       ...(order.mounts &&
-        !isolator && { wrapper: watchWrapper(directory.path, [...hostViewOf(directory, cwd), ...unpack]) }),
+        !isolator && {
+          wrapper: watchWrapper(directory.path, [...hostViewOf(directory, cwd, watchPrefixOf(unit)), ...unpack]),
+        }),
       ...(isolator && {
         wrapper: watchWrapper(directory.path, [
           ...confinedPrefix(
@@ -347,10 +350,7 @@ export class UnitSetup {
               ...viewOf(unit, cwd),
               ...overlay,
               pidPlace: pidPlaceOf(order),
-              prefix: [
-                ...(needsLeftoverWatch(unit) ? watchLeftoversPrefix(confinement.image ? CONTAINER_ROOT : '') : []),
-                ...claimTerminalPrefix(order),
-              ],
+              prefix: [...watchPrefixOf(unit), ...claimTerminalPrefix(order)],
             },
             {
               cache: unit.cache,
@@ -495,7 +495,7 @@ export class UnitSetup {
     if (!needsCgroup(unit.order) && !isGuest && !capabilities?.cgroups?.isLimited) return
     const { cores, unitId } = unit.order
     const limits = { ...unit.order.limits }
-    const hasHelper = unit.runner !== undefined || (unit.confinement !== undefined && needsLeftoverWatch(unit))
+    const hasHelper = unit.runner !== undefined || watchPrefixOf(unit).length > 0
     if (hasHelper && limits.processesCount !== undefined) limits.processesCount++
     const directory = unit.directory!
     try {
@@ -535,6 +535,14 @@ function needsCgroup({ limits, cores }: UnitOrder): boolean {
 /** A runner reports the leftover processes of its elements itself. */
 function needsLeftoverWatch({ order, runner }: Unit): boolean {
   return !runner && !leavesHelpers(order)
+}
+
+function watchPrefixOf(unit: Unit): string[] {
+  // A runner records its elements' exit codes itself.
+  if (unit.runner) return []
+  if (!unit.confinement) return unit.order.mounts ? hostWatchPrefix() : []
+  const proc = `${unit.confinement.image ? CONTAINER_ROOT : ''}/proc`
+  return isolatedWatchPrefix(needsLeftoverWatch(unit) ? proc : undefined)
 }
 
 function viewOf(

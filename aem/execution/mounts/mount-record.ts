@@ -41,8 +41,11 @@ function recordFile({ path }: UnitDirectory): StateFile<MountRecord> {
   })
 }
 
-/** Returns the prefix that runs a command of a unit that is not isolated with its mounts, in a directory of that view. */
-export function hostViewOf(directory: UnitDirectory, cwd: string): string[] {
+/**
+ * Returns the prefix that runs a command of a unit that is not isolated with its mounts, in a directory of that view.
+ * `watch` is a prefix that runs inside the view, with signals still ignored.
+ */
+export function hostViewOf(directory: UnitDirectory, cwd: string, watch: readonly string[] = []): string[] {
   const record = readMountRecord(directory)
   if (!record) throw new RoostError('UNIT_FAILED', "the record of the unit's mounts is missing")
   const env = findProgram('env') ?? 'env'
@@ -53,6 +56,7 @@ export function hostViewOf(directory: UnitDirectory, cwd: string): string[] {
     '--chdir',
     cwd,
     '--',
+    ...watch,
     ...signalPrefix(env, 'restore-all'),
   ]
 }

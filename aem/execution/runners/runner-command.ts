@@ -1,12 +1,12 @@
-import { readFileSync, realpathSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { redirectVariables } from '../results/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
-import { isBelow, SYSTEM_PATHS } from '../isolation/index.ts'
+import { findSystemPerl } from '../exit-watch.ts'
 import { withLeftoverSettings } from '../leftovers.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 import { perlConstants, type ShimOptions } from '../shim/index.ts'
-import { findProgram, systemCall } from '../system/index.ts'
+import { systemCall } from '../system/index.ts'
 import type { Unit } from '../unit.ts'
 
 /** The fields that need nothing for each element but its command and variables. Any other field rules runners out. */
@@ -36,12 +36,12 @@ const RUNNER =
 export function suitsRunners(order: UnitOrder): boolean {
   const { timeMs = Infinity } = order.limits
   const isPlain = Object.keys(order).every((name) => SERVED_FIELDS.has(name)) && !redirectVariables(order)
-  return isPlain && timeMs >= TIME_LIMIT_MS_MIN && findPerl() !== undefined
+  return isPlain && timeMs >= TIME_LIMIT_MS_MIN && findSystemPerl() !== undefined
 }
 
 /** Returns the options with which a shim starts a runner. The runner relays its elements' output itself. */
 export function runnerCommand({ directory, confinement }: Unit, cwd: string): Partial<ShimOptions> {
-  const perl = findPerl() ?? 'perl'
+  const perl = findSystemPerl() ?? 'perl'
   return {
     console: [perl, '-e', SCRIPTS['connect-runner.pl'], '--', directory!.path],
     run: [perl, '-e', RUNNER, '--', directory!.work, cwd, confinement ? '1' : ''],
@@ -57,11 +57,4 @@ export function shouldWatch(entriesCount: number): boolean {
   } catch {
     return false
   }
-}
-
-/** Returns the path of Perl, if isolated units can see it. */
-function findPerl(): string | undefined {
-  const found = findProgram('perl')
-  const path = found && realpathSync(found)
-  return path && SYSTEM_PATHS.some((directory) => isBelow(path, directory)) ? path : undefined
 }

@@ -39,7 +39,8 @@ syscall SYS_sigprocmask, SIG_BLOCK, $chld, 0, 8;
 open my $child_exited, '<&=', syscall SYS_signalfd, -1, $chld, 8, 0 or die "roost: $!\n";
 open my $stdout, '>>&', STDOUT and open my $stderr, '>>&', STDERR or die "roost: $!\n";
 # See ../shim/wrapper-failure.ts.
-if (delete $ENV{ROOST_REPORTS_SETUP}) { open my $setup, '>&=', 3; syswrite $setup, '1' }
+my $setup;
+if (delete $ENV{ROOST_REPORTS_SETUP}) { open $setup, '>&=', 3; syswrite $setup, '1' }
 
 sub export { for (@_) { my ($name, $value) = split /=/, $_, 2; $ENV{$name} = $value } }
 export "PWD=$cwd", delete @ENV{ grep { /^ROOST_PASSED_/ } keys %ENV };
@@ -178,7 +179,7 @@ for (;; $number++) {
   }
   if (@changed) { read_events; watch @changed }
   my $usage = run @command;
-  # Through a wrapper, the shim reports a code above 128 as a signal.
+  # A code above 128 often comes from a signal that has killed a child of the element.
   last if $caught || $is_output_lost || $status & 127 || $status >> 8 > 128 || has_leftovers;
   @changed = read_events;
   reply $status >> 8, unpack('x32 q x48 q q', $usage), $watcher ? ('watched', @changed) : ();
@@ -188,4 +189,5 @@ if (my $signal = $status & 127) {
   kill $signal, $$;
   exit 128 + $signal;
 }
+if ($setup && $status >> 8 > 128) { sysseek $setup, 0, 0; syswrite $setup, '2' }
 exit $status >> 8;

@@ -26,6 +26,7 @@ const NAMES = [
   'network/relay.pl',
   'network/system.pl',
   'reap.sh',
+  'report-orphans.sh',
   'runner.pl',
   'sftp-server.pl',
   'shim.pl',
@@ -41,6 +42,7 @@ const NAMES = [
   'tasks/step.sh',
   'tasks/supervise.sh',
   'unpack-environment.sh',
+  'watch-exit.pl',
   'watch-leftovers.sh',
 ] as const
 

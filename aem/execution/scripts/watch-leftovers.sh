@@ -1,10 +1,10 @@
 # shellcheck shell=sh
-# Runs an isolated unit's command, and reports the orphans that will die with its PID namespace. Needs leftovers.sh.
+# Runs an isolated unit's command and then reports leftover processes, on a machine that cannot run watch-exit.pl.
 #
-# Arguments: the path of /proc, command.
+# Arguments: a shell script that reports them, the path of /proc for it, command.
 
-proc=$1
-shift
+report=$1 proc=$2
+shift 2
 # Hide this shell's own reports, such as "Killed".
 exec 8<&0 9>&2 </dev/null 2>/dev/null
 {
@@ -15,7 +15,5 @@ exec 8<&0 9>&2 </dev/null 2>/dev/null
 exec 3>&- 8<&-
 wait $!
 status=$?
-# This shell may have privileges, so it must not find a program that the command has written.
-PATH=/usr/bin:/bin:/run/current-system/sw/bin
-[ "$status" -gt 128 ] || report_leftovers "$proc" '1 *' >&9
+[ "$status" -gt 128 ] || exec /bin/sh -c "$report" roost-watch "$proc" "$status" 2>&9
 exit "$status"

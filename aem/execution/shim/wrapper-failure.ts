@@ -1,10 +1,13 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /**
  * Tells a wrapper's failure from the command's, which an exit status cannot. The file `setup` in the unit's directory
  * holds 0 and is open as descriptor 3 in the wrapper. Its last step (scripts/unpack-environment.sh or
  * scripts/enter-unit.pl) overwrites that with 1, which works on a full disk, and closes it before the command runs.
+ *
+ * A wrapper also reports signal N as status 128 + N. The command's parent (scripts/watch-exit.pl or scripts/runner.pl)
+ * writes 2 if the command exited with such a status by itself.
  */
 
 /** Returns `wrapper` with a prefix that records whether it reaches the command. */
@@ -28,4 +31,10 @@ export function readWrapperFailure(directory: string, code: number): string | un
     // The unit has no wrapper.
     return undefined
   }
+}
+
+/** Returns whether a wrapped command's status above 128 is its own exit code. */
+export function hasExitedItself(directory: string): boolean {
+  const file = join(directory, 'setup')
+  return existsSync(file) && readFileSync(file, 'utf8') === '2'
 }

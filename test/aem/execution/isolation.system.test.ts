@@ -28,11 +28,22 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
 
   test.each([
     ['exit 7', { kind: 'exited', code: 7 }],
+    ['exit 143', { kind: 'exited', code: 143 }],
     ['kill -9 $$', { kind: 'signalled', signal: 'KILL' }],
     ['kill -TERM $$; sleep 5', { kind: 'signalled', signal: 'TERM' }],
     ['no-such-program', { kind: 'exited', code: 127 }],
   ] as const)('reports the exit status of %s', async (command, exit) => {
     expect((await see(command)).exit).toEqual(exit)
+  })
+
+  test.each([
+    ['exit 139', { kind: 'exited', code: 139 }],
+    ['ulimit -c 0; kill -SEGV $$', { kind: 'signalled', signal: 'SEGV' }],
+    ['kill $$', { kind: 'signalled', signal: 'TERM' }],
+  ] as const)('reports `%s` under a supervisor as without isolation', async (command, exit) => {
+    expect((await see(command, { graceMs: 1_000 })).exit).toEqual(exit)
+    const started = startLauncher({ capabilities: { forkServer: forkServer! } })
+    expect(await run(started, orderFor(command, { graceMs: 1_000 }))).toEqual(exit)
   })
 
   test('has another process id than its replicates', async () => {

@@ -34,6 +34,12 @@ describe.each([{ name: 'no isolation', isolator: undefined }, ...isolators])('ru
     return { ...started, started, dependencies, journal, id, start, run, output }
   }
 
+  test('an exit code above 128 is not taken for a signal', async () => {
+    const { run, output } = await open(['test -e /proc/$$/fd/3 && echo open; exit 143', 'kill $$'])
+    expect([await run(1), output(1)]).toEqual([{ kind: 'exited', code: 143 }, ''])
+    expect(await run(2)).toEqual({ kind: 'signalled', signal: 'TERM' })
+  })
+
   test('only an element that leaves a process behind is warned of it', async () => {
     const { run, id, started } = await open(['while echo a; do sleep 0.1; done & true', 'sleep 300 & kill $!'])
     for (const index of [1, 2]) expect(await run(index)).toEqual({ kind: 'exited', code: 0 })

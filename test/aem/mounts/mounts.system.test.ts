@@ -68,6 +68,13 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
     return { id, go: () => rmSync(flag) }
   }
 
+  test.each(['n1', 'n2'])('exit 143 is not taken for a signal on %s', async (node) => {
+    const job = { run: 'exit 143', mounts: ['work:/'], where: `Name == "${node}"` }
+    const { id } = await here.ask('/v1/jobs', { job })
+    await here.run('wait', id)
+    expect(await here.json('show', id)).toMatchObject({ units: [{ exit: { kind: 'exited', code: 143 } }] })
+  })
+
   test('a mount in a system directory gets a warning, and no workflow profile', async () => {
     const directory = mkdtempSync('/var/tmp/roost-test-')
     try {

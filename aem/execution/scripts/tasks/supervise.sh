@@ -40,16 +40,22 @@ has_processes() {
 [ "$_warn_signal" ] && warn </dev/null >/dev/null 2>&1 &
 _received=
 for _signal in $_signals; do trap "_received=\"\$_received $_signal \"" "$_signal"; done
-# Hide this shell's own reports, such as "Terminated".
+# Hide this shell's own reports, such as "Terminated". Only they tell a signal from an exit code above 128.
 exec 9>&2 2>/dev/null
+command exec 2>"$_spool/reports"
 [ "$_received" ] && exit 143
 $_shell -c 'exec 2>&9 9>&-; echo $$ >"$1"; SLURM_TASK_PID=$$; shift; exec "$@"' roost "$_spool/script" "$@"
 _status=$?
+[ -s "$_spool/reports" ] && _was_killed=1 || _was_killed=
+exec 2>/dev/null
 [ -z "$_warn_signal" ] || kill $!
 # A shell dies of TERM at once, but its children may be saving their state. KILL ends this wait.
 case $_received in *TERM*) while has_processes; do sleep 0.2; done ;; esac
 if [ -e "$_spool/has-remote-files" ] && ! (ask collect) 2>&9 && [ $_status = 0 ]; then _status=1; fi
 if [ $_status -gt 128 ] && _signal=$(kill -l $_status); then
-  case $_received in *" $_signal "*) trap - "$_signal" && kill -s "$_signal" $$ ;; esac
+  case $_received in *" $_signal "*) _was_killed=1 ;; esac
+  # shellcheck disable=SC3045 # All shells that run this have it.
+  ulimit -c 0
+  [ "$_was_killed" ] && trap - "$_signal" && kill -s "$_signal" $$
 fi
 exit $_status
