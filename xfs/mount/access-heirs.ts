@@ -25,6 +25,10 @@ export class AccessHeirs {
   readonly #read = new RecentMap<number, number>(REMEMBERED_COUNT_MAX)
   /** The file that each thread has last renamed, with its old name. */
   readonly #movedAway = new RecentMap<number, { readonly id: number; readonly name: Name }>(REMEMBERED_COUNT_MAX)
+  /** The private directory that each thread has just made. */
+  readonly #made = new RecentMap<number, number>(REMEMBERED_COUNT_MAX)
+  /** For each of those, the directory that its thread opened next. */
+  readonly #listedAfter = new RecentMap<number, number>(REMEMBERED_COUNT_MAX)
 
   constructor(session: Session, files: FileTable) {
     this.#session = session
@@ -33,6 +37,17 @@ export class AccessHeirs {
 
   noteRead(id: number, thread: number): void {
     this.#read.set(thread, id)
+  }
+
+  noteDirectoryMade(id: number, mode: number, thread: number): void {
+    if ((mode & 0o077) === 0) this.#made.set(thread, id)
+    else this.#made.delete(thread)
+  }
+
+  noteDirectoryOpened(id: number, thread: number): void {
+    const made = this.#made.get(thread)
+    this.#made.delete(thread)
+    if (made !== undefined && made !== id) this.#listedAfter.set(made, id)
   }
 
   noteRenamed(id: number, name: Name, thread: number): void {
@@ -54,7 +69,8 @@ export class AccessHeirs {
 
   /** Handles a mode that comes from a file that the thread is copying, as in `cp -p`. Returns the mode to set. */
   async beforeChmod(heir: Inode, mode: number, thread: number): Promise<number> {
-    if (!isFile(heir) || heir.stat.isForeign) return mode
+    if (heir.stat.isForeign) return mode
+    if (!isFile(heir)) return this.#beforeDirectoryChmod(heir, mode)
     const predecessor = this.#session.cache.get(this.#created.get(heir.id) ?? 0)
     if (predecessor?.stat.linksCount && shownModes(predecessor).includes(mode))
       return this.#inherit(heir, predecessor, mode, { isChmod: true })
@@ -79,6 +95,14 @@ export class AccessHeirs {
     if (!shownModes(original).includes(mode)) return
     const allowed = await this.#inherit(heir, original, mode, { directory: from.at })
     if (allowed !== (heir.stat.mode & 0o7777)) await this.#setMode(heir, allowed)
+  }
+
+  /** `cp -a` makes a private directory, lists the original, copies its entries, and then sets its time and its mode. */
+  async #beforeDirectoryChmod(heir: Inode, mode: number): Promise<number> {
+    const original = this.#session.cache.get(this.#listedAfter.get(heir.id) ?? 0)
+    if (original?.stat.modifiedMs !== heir.stat.modifiedMs || !shownModes(original).includes(mode)) return mode
+    this.#listedAfter.delete(heir.id)
+    return this.#inherit(heir, original, mode, { isChmod: true })
   }
 
   /**

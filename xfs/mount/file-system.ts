@@ -221,7 +221,11 @@ export class FileSystem {
       return listings.read(body, isPlus)
     }
     return {
-      mkdir: ({ name, mode }, header) => make(header, name, { mode: FILE_TYPE.directory | mode }),
+      mkdir: async ({ name, mode }, header) => {
+        const inode = await this.#create(header, name, { mode: FILE_TYPE.directory | mode })
+        this.#heirs.noteDirectoryMade(inode.id, mode, header.pid)
+        return entryReply(this.#attributesOf(inode))
+      },
       mknod: ({ name, mode, device }, header) => make(header, name, { mode, ...(device > 0 && { device }) }),
       symlink: ({ name, target }, header) => make(header, name, { mode: FILE_TYPE.link | 0o777, target }),
       link: async ({ fromNode, name }, { node }) =>
@@ -235,6 +239,7 @@ export class FileSystem {
           const id = this.#idOf(header.node)
           const [handle, inode] = [await listings.open(id, checkPath), this.#session.cache.get(id)]
           if (inode) this.#directoryLocks.opened(handle, inode, header.pid)
+          this.#heirs.noteDirectoryOpened(id, header.pid)
           return openReply(handle)
         }),
       readdir: (body, header) => list(body, header, false),

@@ -87,6 +87,23 @@ def code(call, *args):
     expect(output).toMatch(/^\[432, 'all', \{.*: 6.*\}\]$/)
   })
 
+  test('keeps the groups and ACLs of directories that cp -a copies', async () => {
+    const output = await sh(String.raw`
+      member=12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe
+      fs group v crew $member >&2; fs group v board $member >&2; fs mkdir v:/trees; cd a/trees
+      mkdir -p top/{acl,denied,group/below,plain} into; echo x >top/group/f; sync -f .
+      fs chgrp -R board v:/trees/top/group; fs chmod 770 v:/trees/top/group{,/f}; fs chgrp crew v:/trees/top
+      fs acl v:/trees/top/acl user:$member:rwx >&2; fs acl v:/trees/top/denied user:$member:- mask::rx >&2
+      fs acl v:/trees/into default:user:$member:rx >&2
+      rights() { fs --json stat v:/trees/$1 | python3 -c "import json, sys; e = json.load(sys.stdin); print([e.get(k) or None for k in ('mode', 'group', 'members')])"; }
+      cd ../../b/trees; cp -a top copy; cp -a top/acl into/; cp -r top/group fresh; sync -f .
+      for name in . acl denied group group/below group/f plain; do
+        [ "$(rights top/$name)" = "$(rights copy/$name)" ] || echo "$name: $(rights top/$name) became $(rights copy/$name)"
+      done
+      fs acl v:/trees/into/acl | grep -c :$member:; rights fresh`)
+    expect(output).toMatch(/^2\n\[\d+, None, None\]$/)
+  })
+
   test('refuses to copy files onto themselves through the mount', async () => {
     const output = await sh(`
       mkdir -p a/self/sub; echo only >a/self/sub/f; ln -s a/self outer; ln -s self a/inner

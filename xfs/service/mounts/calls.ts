@@ -115,7 +115,7 @@ async function setAccess(
   // After offline work, a mount can know a file by a number that the catalog has given to another.
   if (entry.version !== stat?.version || entry.changedMs !== stat.changedMs)
     throw new RoostError('ESTALE', 'the file has changed')
-  await writeAccess(volume, place, entry, access)
+  await writeAccess(volume, place, entry, { ...access, defaults: entry.defaults })
 }
 
 export async function storeChunks(dependencies: MountDependencies, context: RouteContext): Promise<Response> {
