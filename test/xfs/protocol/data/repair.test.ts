@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import type { FileDaemon } from '../../../../sim/files/index.ts'
-import type { Health } from '../../../../xfs/protocol/index.ts'
+import { OBJECT_BYTES_MAX, type Health } from '../../../../xfs/protocol/index.ts'
+import { repairRateAttributes } from '../../../../xfs/service/repair-rate.ts'
 import { BOUND_MS, VolumeFixture } from './volume-fixture.ts'
 import { SLOW } from '../../../support/long-test.ts'
 
@@ -51,6 +52,39 @@ test('the health report shows the replaced stores, the remaining replicas and a 
   const reportedMs = simulation.nowMs
   expect(await healthWhen((health) => !health.repairing)).toMatchObject({ repairedCount: lostCount, failedCount: 0 })
   expect(repairing!.leftMs! / (simulation.nowMs - reportedMs)).toBeCloseTo(1, 0)
+})
+
+test.each(['leader', 'store'])("repair keeps to the repair-rate of a %s's owner", SLOW, async (role) => {
+  const fixture = await VolumeFixture.begin()
+  const { grid, simulation } = fixture
+  await fixture.write('/f', 90)
+  const [gone, store] = grid.daemons.filter(({ groups }) => groups.list().length === 0).map(({ self }) => self)
+  const leader = grid.daemons.find(({ groups }) => groups.list().some((group) => group.role === 'leader'))!
+  const limited = role === 'leader' ? leader.self : store!
+  const stated = repairRateAttributes({ 'repair-rate': '256KiB/s' })
+  for (const { parts } of grid.daemons) {
+    const get = parts.host.nodes.get.bind(parts.host.nodes)
+    parts.host.nodes.get = (id) => {
+      const node = get(id)
+      return node && id === limited ? { ...node, attributes: { ...node.attributes, ...stated } } : node
+    }
+  }
+  // The leader fetches each object and stores it again.
+  const transfersMs: number[] = []
+  for (const call of ['get', 'put'] as const) {
+    const transfer = leader.objects[call].bind(leader.objects) as (...words: unknown[]) => never
+    leader.objects[call] = (peer: string, ...rest: unknown[]) => {
+      if (peer !== leader.self && (role === 'leader' || peer === limited)) transfersMs.push(simulation.nowMs)
+      return transfer(peer, ...rest)
+    }
+  }
+  grid.crash(gone!)
+  await simulation.run(BOUND_MS)
+  expect((await fixture.storesOf('/f')).flat()).not.toContain(gone)
+  expect(transfersMs.length).toBeGreaterThan(3)
+  const chunkMs = (1_000 * OBJECT_BYTES_MAX) / (256 * 1024)
+  // One transfer may be late, and so closer to the next.
+  for (const [at, atMs] of transfersMs.entries()) expect(atMs - transfersMs[0]!).toBeGreaterThan((at - 1) * chunkMs)
 })
 
 test('counts a damaged sole replica again once it has been uploaded again', async () => {
