@@ -105,11 +105,32 @@ async function measureDataSet(grid: BenchGrid, { name, fill, cpuUnit, unitsPerCp
   record(`${name}: peak memory of a daemon`, 'MiB', Math.max(...pids.map(peakResidentMib)))
 }
 
-/** Times `ps` and a search on the daemon that is uploading, beside their times on the idle grid. */
+/**
+ * Times `ps` and a search on the daemon that is uploading, beside their times on the idle grid. Meanwhile that daemon runs
+ * another member's job, and must keep renewing its lease. Throws if the job is restarted.
+ */
 async function measureNeighbours(grid: BenchGrid): Promise<void> {
   const sh = shellIn(grid)
   await sh('"$ROOST" fs mk v; "$ROOST" run -- true')
+  const [uploader, submitter] = grid.daemons
+  const asOther = `ROOST_DEV_DIR= "$ROOST" --config ../config-2.yaml --data '${submitter!.dataDir}'`
+  const script = 'echo started; exec sleep 86400'
+  // A job that fits only one machine gets no lease.
+  await sh(`${asOther} run --detach --rank 'ifThenElse(Name == "${uploader!.name}", 1, 0)' '${script}' >../id`)
   await sh(`head -c ${mibCount}M /dev/urandom >../large`)
+  const id = readFileSync(join(grid.dir, 'id'), 'utf8').trim()
+  await sh(`timeout 120 sh -c 'until "$@" | grep -q started; do sleep 0.2; done' - env ${asOther} logs ${id}`)
+  // The daemon rewrites this file for the unit's shim at each renewal, which is due after a third of the lease.
+  const renewalMs = 15_000
+  await sh(`find '${uploader!.dataDir}' -path '*/${id}*/lease' >../lease-path; test -s ../lease-path`).catch(
+    (cause: unknown) => Promise.reject(new Error('the job holds no lease on the uploading machine', { cause })),
+  )
+  const renewalsMs: number[] = []
+  const noteRenewal = async (): Promise<void> => {
+    await sh('stat -c %.3Y "$(cat ../lease-path)" >../renewed')
+    const atMs = 1_000 * Number(readFileSync(join(grid.dir, 'renewed'), 'utf8'))
+    if (atMs !== renewalsMs.at(-1)) renewalsMs.push(atMs)
+  }
   const commands = ['ps --all', 'find true']
   const timeAll = async (): Promise<number[]> => {
     const times: number[] = []
@@ -117,11 +138,25 @@ async function measureNeighbours(grid: BenchGrid): Promise<void> {
     return times
   }
   const idleMs = await timeAll()
+  await noteRenewal()
+  // Let the next renewal fall into the upload, even if that is short.
+  if (!quick) await sh(`sleep ${Math.max(0, renewalsMs[0]! + renewalMs - 2_000 - Date.now()) / 1_000}`)
   const upload = { isOver: false }
   const uploading = sh('"$ROOST" fs put ../large v:/').finally(() => (upload.isOver = true))
   const busyMs = [await timeAll()]
-  while (!upload.isOver) busyMs.push(await timeAll())
+  while (!upload.isOver) {
+    await noteRenewal()
+    busyMs.push(await timeAll())
+  }
   await uploading
+  await noteRenewal()
+  const gapsMs = renewalsMs.map((atMs, at) => (renewalsMs[at + 1] ?? Date.now()) - atMs)
+  record('longest gap between lease renewals during an upload', 'ms', Math.max(...gapsMs), renewalMs)
+  await sh(`${asOther} show --json ${id} >../job.json`)
+  const job = readFileSync(join(grid.dir, 'job.json'), 'utf8')
+  const { state, units } = JSON.parse(job) as { state: string; units: { attempt?: number }[] }
+  if (state !== 'running' || units[0]?.attempt !== 1) throw new Error(`the job did not run through the upload: ${job}`)
+  await sh(`${asOther} cancel ${id}; ${asOther} wait ${id} || true`)
   for (const [at, command] of commands.entries())
     record(`slowest \`${command}\` during an upload`, 'ms', Math.max(...busyMs.map((times) => times[at]!)), idleMs[at])
 }
