@@ -11,7 +11,7 @@ import { hasSshd, startSshd } from '../test/support/sshd.ts'
 import { hasPrograms } from '../test/xfs/local-trees.ts'
 import { run } from './support/copies.ts'
 import { withGrid, type BenchGrid } from './support/grid.ts'
-import { cpuSeconds, peakResidentMib } from './support/process.ts'
+import { cpuSeconds, peakResidentMib, resetPeakResident } from './support/process.ts'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
 
 const text = { type: 'string' } as const
@@ -72,11 +72,15 @@ function shellIn({ dir }: BenchGrid): (script: string) => Promise<unknown> {
 async function measureDataSet(grid: BenchGrid, { name, fill, cpuUnit, unitsPerCpuSecond }: DataSet): Promise<void> {
   const sh = shellIn(grid)
   const pids = grid.daemons.map((daemon) => daemon.process.pid)
+  const peaksMib: number[] = []
   const compare = async (work: string, ours: string, theirs: string): Promise<void> => {
     await sh('sync')
+    peaksMib.push(...pids.map(peakResidentMib))
+    pids.forEach(resetPeakResident)
     const before = pids.map(cpuSeconds)
     const oursMs = await timeMs(() => sh(ours))
     const daemonsSeconds = pids.map((pid, at) => cpuSeconds(pid) - before[at]!)
+    const peakMib = Math.max(...pids.map(peakResidentMib))
     await sh('sync')
     const machineBefore = machineCpuSeconds()
     const theirsMs = sshd && (await timeMs(() => sh(theirs)))
@@ -84,6 +88,7 @@ async function measureDataSet(grid: BenchGrid, { name, fill, cpuUnit, unitsPerCp
     record(`${name}, ${work}: time`, 'ms', oursMs, theirsMs)
     for (const [at, seconds] of daemonsSeconds.entries())
       record(`${name}, ${work}: CPU of daemon ${at + 1}`, cpuUnit, seconds * unitsPerCpuSecond, endpoint)
+    record(`${name}, ${work}: peak memory`, 'MiB', peakMib)
   }
   const rsync = 'rsync -a -e "$SSH"'
   await sh(`mkdir $REMOTE; D=data; ${fill}`)
@@ -102,7 +107,7 @@ async function measureDataSet(grid: BenchGrid, { name, fill, cpuUnit, unitsPerCp
     await sh('rm -rf data $REMOTE/*')
     await compare('results', `${there} 'D=out; ${fill}'; mv out ..`, byHand(`D=out; ${fill}`))
   }
-  record(`${name}: peak memory of a daemon`, 'MiB', Math.max(...pids.map(peakResidentMib)))
+  record(`${name}: peak memory of a daemon`, 'MiB', Math.max(...peaksMib, ...pids.map(peakResidentMib)))
 }
 
 /**

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { execFileSync } from 'node:child_process'
 
 /** Process statistics from proc_pid_stat(5) and proc_pid_status(5). Linux only, like the benchmarks. */
@@ -11,6 +11,11 @@ export function residentMib(pid: number): number {
 /** Returns the peak resident memory of a process, in MiB. */
 export function peakResidentMib(pid: number): number {
   return mibOf(pid, 'VmHWM')
+}
+
+/** Makes the peak resident memory of a process start again from its present size. */
+export function resetPeakResident(pid: number): void {
+  writeFileSync(`/proc/${pid}/clear_refs`, '5')
 }
 
 function mibOf(pid: number, field: string): number {
