@@ -127,6 +127,8 @@ export const OUT_OF_REACH: readonly (readonly [place: string, test: string | und
   ['aem/execution/folders/unit-folders.ts AMENDED_SHARE_MAX', 'aem/execution/folders/reuse'],
   ['aem/service/peers/controller-client.ts PAGE_BYTES', 'aem/service/peers/controller-client.e2e'],
   ['outputBytesMax', 'aem/execution/rotation'],
+  ['aem/data/results/entry-list.ts PAGE_COUNT', 'aem/data/results/entry-list'],
+  ['aem/data/results/entry-list.ts RUN_COUNT', 'aem/data/results/entry-list'],
   ['resultStore', 'aem/service/results/backup-store'],
   ['logWeightMax', 'overlay/replica/group'],
   ['xfs/protocol/catalog/file-maps.ts UPLOAD_MS', 'xfs/protocol/catalog/catalog'],

@@ -11,6 +11,7 @@ export {
   type ResultEntry,
   type Selection,
 } from './entries.ts'
+export { EntryList, jsonPieces, sortByName, type ResultEntries } from './entry-list.ts'
 export { readRange, sha256Of } from './file-io.ts'
 export { FilePrefix } from './file-prefix.ts'
 export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'

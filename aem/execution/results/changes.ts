@@ -5,10 +5,11 @@ import { setTimeout } from 'node:timers/promises'
 import { mapDiskError, writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
 import { NAME_CHARS_MAX } from '../../data/disk/index.ts'
 import { diskPath, listNames, parentOf, readTarget, TimeSlice } from '../../data/folders/index.ts'
-import { ENTRIES_COUNT_MAX, type Base, type ResultEntry } from '../../data/results/index.ts'
+import { ENTRIES_COUNT_MAX, type Base, type ResultEntries, type ResultEntry } from '../../data/results/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { openDirectoryWithin } from './open-within.ts'
 import { currentPath } from './merged-elements.ts'
+import { readResultsFile, writeResultsFile } from './results-file.ts'
 
 /**
  * Finds what a unit wrote by comparing its sandbox with a baseline of sizes, times, modes and inodes, taken before it
@@ -163,16 +164,16 @@ export function removeBaseline({ path }: Sandbox): void {
 
 /** Stores the changes of a sandbox that holds nothing else. */
 export function storeResults({ path }: Sandbox, entries: readonly ResultEntry[]): void {
-  if (entries.length > 0) store(join(path, 'results'), entries)
+  if (entries.length > 0) writeResultsFile(join(path, 'results'), entries)
 }
 
 /** Stores and returns the changes of a unit that has ended. Afterwards, its unchanged inputs may be removed. */
-export async function sealResults(sandbox: Sandbox, options?: ScanOptions): Promise<readonly ResultEntry[]> {
+export async function sealResults(sandbox: Sandbox, options?: ScanOptions): Promise<ResultEntries> {
   const [baseline, results] = [join(sandbox.path, BASELINE), join(sandbox.path, 'results')]
   const { entries, removedDirectories } = await differenceOf(sandbox, options)
   if (!existsSync(baseline) || existsSync(results)) return entries
   if (removedDirectories.length > 0) store(join(sandbox.path, 'removed-directories'), removedDirectories)
-  store(results, entries)
+  writeResultsFile(results, entries)
   return entries
 }
 
@@ -220,12 +221,12 @@ export async function restoreBaseline({ path, work }: Sandbox): Promise<void> {
 }
 
 /** Returns what a running or ended unit has created, changed and deleted. Directories precede their contents. */
-export async function changesIn(sandbox: Sandbox): Promise<readonly ResultEntry[]> {
+export async function changesIn(sandbox: Sandbox): Promise<ResultEntries> {
   return (await differenceOf(sandbox)).entries
 }
 
 interface Difference {
-  readonly entries: readonly ResultEntry[]
+  readonly entries: ResultEntries
   /** The input directories that are gone. They are not results, because the owner's may hold files that were not sent. */
   readonly removedDirectories: readonly string[]
 }
@@ -236,7 +237,7 @@ export async function differenceOf(
   { baseline, observer }: ScanOptions = {},
 ): Promise<Difference> {
   const sealed = async (): Promise<Difference | undefined> => {
-    const entries = await load<ResultEntry[]>(join(path, 'results'))
+    const entries = await readResultsFile(join(path, 'results'))
     return entries && { entries, removedDirectories: (await load<string[]>(join(path, 'removed-directories'))) ?? [] }
   }
   const known = await sealed()

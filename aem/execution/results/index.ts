@@ -29,7 +29,7 @@ export {
   type Stamp,
   type Sandbox,
 } from './changes.ts'
-export { SandboxResults, withDeclared, type UnitResults } from './sandbox-results.ts'
+export { listsDeclared, SandboxResults, type UnitResults } from './sandbox-results.ts'
 export { Selector } from './selector.ts'
 export { redirectVariables, UnitLog } from './unit-log.ts'
 export { holdsMergedElements, listMergedElements, MergedElements } from './merged-elements.ts'

@@ -1,7 +1,14 @@
 import { closeSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { UnitOrder } from '../../protocol/index.ts'
-import { ENTRIES_COUNT_MAX, readRange, type ResultEntry } from '../../data/results/index.ts'
+import {
+  ENTRIES_COUNT_MAX,
+  EntryList,
+  readRange,
+  type ResultEntries,
+  type ResultEntry,
+} from '../../data/results/index.ts'
+import { TimeSlice } from '../../data/folders/index.ts'
 import { listOutputs } from '../staging/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { contentsOf, differenceOf, isCache } from './changes.ts'
@@ -12,7 +19,7 @@ import type { Selector } from './selector.ts'
 export interface UnitResults {
   readonly owner: string
   /** Returns the unit's changes and then its declared outputs. Caches are expanded if `selector` names them. */
-  entries(selector?: Selector): Promise<readonly ResultEntry[]>
+  entries(selector?: Selector): Promise<ResultEntries>
   /** Yields at most the first `bytes` of a file. */
   read(name: string, bytes: number): AsyncIterable<Uint8Array>
 }
@@ -30,20 +37,22 @@ export class SandboxResults implements UnitResults {
     this.#opener = new FileOpener(directory.work)
   }
 
-  async entries(selector?: Selector): Promise<readonly ResultEntry[]> {
+  async entries(selector?: Selector): Promise<ResultEntries> {
     // A job with tasks collects the files of all its units in the first.
     if (this.#order.tasks && this.#order.index > 0) return []
-    const groups: (ResultEntry | readonly ResultEntry[])[] = []
+    const [all, slice] = [new EntryList(), new TimeSlice()]
     const { entries, removedDirectories } = await differenceOf(this.#directory)
     for (const entry of entries) {
       const isNamed = entry.type === 'cache' && selector?.names(entry.name)
-      groups.push(isNamed ? await contentsOf(this.#directory.work, entry.name) : entry)
+      if (isNamed) await all.pushAll(await contentsOf(this.#directory.work, entry.name))
+      else all.push(entry)
+      if (slice.isOver) await slice.next()
     }
     // The owner removes such a directory only if a job created it and nothing is left in it.
     const removed = this.#order.folder?.here && !this.#order.overlay ? removedDirectories : []
     const room = Math.max(0, ENTRIES_COUNT_MAX - entries.length)
-    groups.push(removed.slice(0, room).map((name): ResultEntry => ({ type: 'deleted', name })))
-    return withDeclared(this.#order, groups.flat(), await this.#declared())
+    await all.pushAll(removed.slice(0, room).map((name): ResultEntry => ({ type: 'deleted', name })))
+    return all.pushAll(await this.#declared())
   }
 
   async *read(name: string, bytes: number): AsyncGenerator<Uint8Array, void, void> {
@@ -55,27 +64,24 @@ export class SandboxResults implements UnitResults {
     }
   }
 
-  async #declared(): Promise<ResultEntry[]> {
+  async #declared(): Promise<Iterable<ResultEntry>> {
     const { work } = this.#directory
     const { files, skipped = [], isWhole } = await listOutputs(work, this.#order.outputs, ENTRIES_COUNT_MAX)
     const reason = `\`stage.out\` matches more than ${ENTRIES_COUNT_MAX} files`
     if (!isWhole) skipped.push({ name: '.', reason, isError: true })
-    return [
-      ...files.map(({ name, bytes }): ResultEntry => {
+    const isListed = ({ name }: { readonly name: string }): boolean => listsDeclared(this.#order, name)
+    return (function* (): Generator<ResultEntry, void, void> {
+      for (const { name, bytes } of files.filter(isListed)) {
         const { mode = 0, mtimeMs = 0 } = statSync(join(work, name), { throwIfNoEntry: false }) ?? {}
-        return { type: 'file', name, bytes, mode: mode & 0o777, mtimeMs, isDeclared: true }
-      }),
-      ...skipped.map((entry): ResultEntry => ({ ...entry, type: 'skipped', isDeclared: true })),
-    ]
+        yield { type: 'file', name, bytes, mode: mode & 0o777, mtimeMs, isDeclared: true }
+      }
+      for (const entry of skipped.filter(isListed)) yield { ...entry, type: 'skipped', isDeclared: true }
+    })()
   }
 }
 
-/** Appends a unit's declared outputs to its changes. */
-export function withDeclared(
-  { folder }: UnitOrder,
-  changes: readonly ResultEntry[],
-  declared: readonly ResultEntry[],
-): ResultEntry[] {
+/** Returns whether a declared output is listed after a unit's changes. */
+export function listsDeclared({ folder }: UnitOrder, name: string): boolean {
   // The owner of a folder already has its unchanged files, so `stage.out` only adds what the caches would hide.
-  return [...changes, ...declared.filter(({ name }) => !folder?.here || name.split('/').some(isCache))]
+  return !folder?.here || name.split('/').some(isCache)
 }

@@ -1,5 +1,5 @@
 import { RoostError } from '../../../overlay/index.ts'
-import type { ResultEntry, Selection } from '../../data/results/index.ts'
+import { sortByName, type ResultEntry, type Selection } from '../../data/results/index.ts'
 import { Patterns, patternsFault } from '../staging/index.ts'
 
 /** Applies a selection. The node that has the results uses it, and so does the owner's node, which trusts no list. */
@@ -36,15 +36,20 @@ export class Selector {
     return [...(this.#paths ?? [])].some((path) => `${path}/`.startsWith(`${directory}/`))
   }
 
-  /** Selects from a unit's entries. A declared link counts as the file that it points to, unless all are selected. */
-  select(entries: readonly ResultEntry[]): ResultEntry[] {
-    const chosen = new Map<string, ResultEntry>()
-    for (const entry of entries) {
-      const earlier = chosen.get(entry.name)
-      const isWanted = !earlier || (earlier.type === 'link' && entry.type === 'file' && this.#paths)
-      if (isWanted && this.match(entry)) chosen.set(entry.name, entry)
+  /** Selects from a unit's entries, in the order of their names. The result can be read once. */
+  async select(entries: Iterable<ResultEntry>): Promise<Iterable<ResultEntry>> {
+    return this.#oneForEachName(await sortByName(entries, (entry) => this.match(entry) !== undefined))
+  }
+
+  /** A declared link counts as the file that it points to, unless all are selected. */
+  *#oneForEachName(sorted: Iterable<ResultEntry>): Generator<ResultEntry, void, void> {
+    let chosen: ResultEntry | undefined
+    for (const entry of sorted) {
+      if (chosen && chosen.name !== entry.name) yield chosen
+      if (chosen?.name !== entry.name || (chosen.type === 'link' && entry.type === 'file' && this.#paths))
+        chosen = entry
     }
-    return [...chosen.values()].sort((one, other) => (one.name < other.name ? -1 : 1))
+    if (chosen) yield chosen
   }
 
   #pathsFor(name: string): string[] {

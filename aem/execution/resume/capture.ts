@@ -129,7 +129,7 @@ function bytesOf(changes: readonly ResultEntry[]): number {
 
 async function listChanges(sandbox: Sandbox, { only, bytesMax }: CaptureOptions): Promise<ResultEntry[]> {
   const { entries, removedDirectories } = await differenceOf(sandbox)
-  const groups = [removedDirectories.map((name): ResultEntry => ({ type: 'deleted', name })), entries]
+  const groups = [removedDirectories.map((name): ResultEntry => ({ type: 'deleted', name })), [...entries]]
   // Caches are not results, but a script needs the repository that it cloned. Only Python's is sure to be rebuilt.
   for (const { type, name } of entries)
     if (type === 'cache' && basename(name) !== '__pycache__') groups.push(await contentsOf(sandbox.work, name))

@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, renameSync, symlinkSync, utimesSync, writeFileSyn
 import { dirname, join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
-import { isCache, storeResults, withDeclared, type Selector, type UnitResults } from '../results/index.ts'
+import { isCache, listsDeclared, storeResults, type Selector, type UnitResults } from '../results/index.ts'
 import { OUTPUT_STREAMS, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
 import { UnitDirectory } from '../unit-directory.ts'
 import type { ExitRecord } from './journal-file.ts'
@@ -31,7 +31,7 @@ export class JournaledElement implements UnitResults {
       const { base: _base, ...file } = entry
       return [{ ...file, isDeclared: true }]
     })
-    return withDeclared(this.order, this.#changes(selector), declared)
+    return [...this.#changes(selector), ...declared.filter(({ name }) => listsDeclared(this.order, name))]
   }
 
   async *read(name: string, bytes: number): AsyncGenerator<Uint8Array, void, void> {

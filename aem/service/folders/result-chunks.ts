@@ -57,8 +57,9 @@ export class ResultChunks {
     for (const sandbox of sandboxes) {
       if (wanted.size === 0 || deadline.aborted) return
       try {
-        const results = (await changesIn(sandbox)).filter((entry) => entry.type === 'file')
-        for (const { name: path, bytes, mtimeMs } of results) {
+        for (const entry of await changesIn(sandbox)) {
+          if (entry.type !== 'file') continue
+          const { name: path, bytes, mtimeMs } = entry
           for (const file of new Set([byPath.get(path), byStamp.get(`${bytes} ${Math.round(mtimeMs)}`)]))
             if (file?.size === bytes) await this.#copy(search, sandbox, path, file)
           if (search.slice.isOver) await search.slice.next()

@@ -12,8 +12,10 @@ import {
 } from '../../execution/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
 import { OUTPUT_STREAMS, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
-import { readRange, sha256Of, type FileEntry, type ResultEntry } from '../../data/results/index.ts'
+import { EntryList, readRange, type FileEntry, type ResultEntries, type ResultEntry } from '../../data/results/index.ts'
+import { fitFiles } from './backup-contents.ts'
 import { decodeIndex, encodeIndex, type BackupHeader } from './backup-index.ts'
+import { FileTable } from './file-table.ts'
 
 /**
  * The backup of a finished unit is one file: a 32-bit length, an index in JSON, stdout, stderr, and the contents of the
@@ -28,7 +30,7 @@ export interface PackedBackup {
   /** Where the logs start in the backup, and what it has of each. */
   readonly logs: Pick<BackupHeader, OutputStream> & { readonly offset: number }
   /** The files whose contents follow the logs. */
-  readonly files: readonly FileEntry[]
+  readonly files: Iterable<FileEntry>
   /** Whether the unit wrote neither output nor files. */
   readonly isEmpty: boolean
   /** Whether all files and both logs fit. */
@@ -89,12 +91,9 @@ async function pack(
 ): Promise<PackedBackup> {
   const shareOf = (stream: OutputStream): number =>
     Math.min(logs[stream].to - logs[stream].from, Math.floor(bytesMax / 4))
-  const entries = await fitFiles(results(), bytesMax - shareOf('stdout') - shareOf('stderr'))
-  const files = storedFiles(entries)
-  let left = files.reduce((rest, { bytes }) => rest - bytes, bytesMax - shareOf('stdout') - shareOf('stderr'))
-  let isComplete = !entries.some(
-    (entry) => (entry.type === 'file' && entry.isOmitted) || (entry.type === 'skipped' && entry.isError),
-  )
+  const roomBytes = bytesMax - shareOf('stdout') - shareOf('stderr')
+  const { entries, files, filesBytes, isComplete: hasAllFiles } = await fitFiles(results(), roomBytes)
+  let [left, isComplete] = [roomBytes - filesBytes, hasAllFiles]
   for (const stream of OUTPUT_STREAMS) {
     const log = logs[stream]
     left += shareOf(stream)
@@ -102,17 +101,24 @@ async function pack(
     log.from = Math.max(log.from, log.to - left)
     left -= log.to - log.from
   }
-  const index = encodeIndex({ ...describeJob(order), ...logs }, entries)
-  const head = Buffer.concat([Buffer.alloc(LENGTH_BYTES), ...index])
-  head.writeUInt32BE(head.length - LENGTH_BYTES)
+  const [header, slice] = [{ ...describeJob(order), ...logs }, new TimeSlice()]
+  // The index is encoded again for each reader, because it takes several times the memory of `entries`.
+  let indexBytes = 0
+  for (const piece of encodeIndex(header, entries)) {
+    indexBytes += piece.length
+    if (slice.isOver) await slice.next()
+  }
   return {
-    bytes: head.length + bytesMax - left,
-    logs: { offset: head.length, ...logs },
+    bytes: LENGTH_BYTES + indexBytes + bytesMax - left,
+    logs: { offset: LENGTH_BYTES + indexBytes, ...logs },
     files,
     isEmpty: entries.length === 0 && left === bytesMax,
     isComplete,
     async *chunks() {
-      yield head
+      const length = Buffer.allocUnsafe(LENGTH_BYTES)
+      length.writeUInt32BE(indexBytes)
+      yield length
+      yield* encodeIndex(header, entries)
       for (const stream of OUTPUT_STREAMS.filter((name) => logs[name].to > 0))
         yield* readLog(stream, logs[stream].from, logs[stream].to)
       let opened: UnitResults | undefined
@@ -135,51 +141,8 @@ async function rangeOf(
   }
 }
 
-/** Returns a unit's entries. The files that fit get their hashes, and the others are marked as omitted. */
-async function fitFiles(results: UnitResults, bytesMax: number): Promise<ResultEntry[]> {
-  const entries = await results.entries()
-  const hashes = new Map<string, string | Error>()
-  const slice = new TimeSlice()
-  const files = storedFiles(entries)
-  const omitted = new Set<FileEntry>()
-  let left = bytesMax
-  for (const file of files.toSorted((one, other) => one.bytes - other.bytes)) {
-    left -= file.bytes
-    if (left < 0) omitted.add(file)
-  }
-  // Files are read sooner in the order of their directories.
-  for (const { name, bytes } of files.filter((file) => !omitted.has(file))) {
-    hashes.set(name, await sha256Of(results.read(name, bytes)).catch((error: Error) => error))
-    if (slice.isOver) await slice.next()
-  }
-  return entries.map((entry) => (entry.type === 'file' ? withHash(entry, hashes.get(entry.name)) : entry))
-}
-
-/** Adds the outcome of hashing to a file's entry. */
-export function withHash(entry: FileEntry, hash: string | Error | undefined): ResultEntry {
-  if (hash instanceof Error) return { ...entry, type: 'skipped', reason: hash.message, isError: true }
-  return hash === undefined ? { ...entry, isOmitted: true } : { ...entry, sha256: hash }
-}
-
-/** Returns the files whose contents are stored. A file that is both changed and declared is stored once. */
-function storedFiles(entries: readonly ResultEntry[]): FileEntry[] {
-  const files = new Map<string, FileEntry>()
-  for (const entry of entries) if (isStored(entry)) files.set(entry.name, entry)
-  return [...files.values()]
-}
-
-function isStored(entry: ResultEntry): entry is FileEntry {
-  return entry.type === 'file' && !entry.isOmitted
-}
-
 /** Yields exactly this range of a backup, or throws. */
 export type ReadBackup = (offset: number, bytes: number) => AsyncIterable<Uint8Array>
-
-/** The positions of the stored files in a backup's order, and their sizes. */
-interface FileTable {
-  readonly positions: Map<string, number>
-  readonly sizes: number[]
-}
 
 /** Reads a backup that another node sent. Of its index, it keeps in memory only where each file is. */
 export class BackupFile implements UnitResults {
@@ -189,11 +152,11 @@ export class BackupFile implements UnitResults {
   readonly #header: BackupHeader
   readonly #indexBytes: number
   readonly #logOffsets: Readonly<Record<OutputStream, number>>
-  readonly #positions: ReadonlyMap<string, number>
+  readonly #files: FileTable
   /** Where each file starts, and where the last one ends. */
   readonly #offsets: Float64Array
 
-  private constructor(read: ReadBackup, header: BackupHeader, indexBytes: number, { positions, sizes }: FileTable) {
+  private constructor(read: ReadBackup, header: BackupHeader, indexBytes: number, files: FileTable) {
     const { owner, job, stdout, stderr } = header
     const start = LENGTH_BYTES + indexBytes
     this.owner = owner
@@ -202,7 +165,8 @@ export class BackupFile implements UnitResults {
     this.#header = header
     this.#indexBytes = indexBytes
     this.#logOffsets = { stdout: start, stderr: start + stdout.to - stdout.from }
-    this.#positions = positions
+    this.#files = files
+    const { sizes } = files
     const offsets = (this.#offsets = new Float64Array(sizes.length + 1))
     offsets[0] = this.#logOffsets.stderr + stderr.to - stderr.from
     sizes.forEach((bytes, at) => (offsets[at + 1] = offsets[at]! + bytes))
@@ -211,12 +175,9 @@ export class BackupFile implements UnitResults {
   /** Opens a file by its path, or a backup that may still be arriving. */
   static async open(source: string | ReadBackup): Promise<BackupFile> {
     const read: ReadBackup = typeof source === 'string' ? (offset, bytes) => readExactly(source, offset, bytes) : source
-    const table: FileTable = { positions: new Map(), sizes: [] }
+    const table = new FileTable()
     const add = (entry: ResultEntry): void => {
-      if (!isStored(entry)) return
-      const at = table.positions.get(entry.name) ?? table.sizes.length
-      table.positions.set(entry.name, at)
-      table.sizes[at] = entry.bytes
+      if (entry.type === 'file' && !entry.isOmitted) table.set(entry.name, entry.bytes)
     }
     try {
       const length = (await buffer(read(0, LENGTH_BYTES))).readUInt32BE()
@@ -227,17 +188,18 @@ export class BackupFile implements UnitResults {
     }
   }
 
-  async entries(): Promise<readonly ResultEntry[]> {
-    const entries: ResultEntry[] = []
-    const index = this.#read(LENGTH_BYTES, Math.min(this.#indexBytes, INDEX_BYTES_MAX))
-    await decodeIndex(index, (entry) => entries.push(entry)).catch((cause: unknown) => Promise.reject(damaged(cause)))
+  async entries(): Promise<ResultEntries> {
+    const entries = new EntryList()
+    await this.#visit((entry) => entries.push(entry))
     return entries
   }
 
   /** Returns whether a file or the start of a log is missing. */
   async hasGaps(): Promise<boolean> {
     if (OUTPUT_STREAMS.some((stream) => this.#header[stream].from > 0)) return true
-    return (await this.entries()).some((entry) => entry.type === 'file' && entry.isOmitted)
+    let hasOmitted = false
+    await this.#visit((entry) => (hasOmitted ||= entry.type === 'file' && entry.isOmitted === true))
+    return hasOmitted
   }
 
   /** Returns the size of a file, if its contents are stored. */
@@ -259,8 +221,13 @@ export class BackupFile implements UnitResults {
     throw new RoostError('RESULTS_UNAVAILABLE', `${message}: its first ${from} bytes are missing`, { data: { from } })
   }
 
+  async #visit(visit: (entry: ResultEntry) => void): Promise<void> {
+    const index = this.#read(LENGTH_BYTES, Math.min(this.#indexBytes, INDEX_BYTES_MAX))
+    await decodeIndex(index, visit).catch((cause: unknown) => Promise.reject(damaged(cause)))
+  }
+
   #locate(name: string): { readonly offset: number; readonly bytes: number } | undefined {
-    const at = this.#positions.get(name)
+    const at = this.#files.positionOf(name)
     if (at === undefined) return undefined
     return { offset: this.#offsets[at]!, bytes: this.#offsets[at + 1]! - this.#offsets[at]! }
   }

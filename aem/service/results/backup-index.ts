@@ -1,6 +1,6 @@
 import { RoostError, shape, type ShapeOf } from '../../../overlay/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
-import { ENTRIES_COUNT_MAX, resultEntry, type ResultEntry } from '../../data/results/index.ts'
+import { ENTRIES_COUNT_MAX, jsonPieces, resultEntry, type ResultEntry } from '../../data/results/index.ts'
 
 /**
  * The index of a backup is one JSON object: the fields of its header, and `entries`. It can take tens of megabytes, and
@@ -9,7 +9,6 @@ import { ENTRIES_COUNT_MAX, resultEntry, type ResultEntry } from '../../data/res
 
 /** Changes, declared outputs and the reports of what was skipped. */
 export const INDEX_ENTRIES_MAX = 2 * ENTRIES_COUNT_MAX + 1_000
-const BATCH_COUNT = 1_000
 
 export const logRange = shape.record({ from: shape.integer(), to: shape.integer() })
 
@@ -30,14 +29,11 @@ const entryList = shape.list(resultEntry, INDEX_ENTRIES_MAX)
 
 export type BackupHeader = ShapeOf<typeof backupHeader>
 
-/** Returns an index in pieces. */
-export function encodeIndex(header: BackupHeader, entries: readonly ResultEntry[]): Buffer[] {
-  const pieces = [Buffer.from(`${JSON.stringify(header).slice(0, -1)},"entries":[`)]
-  for (let at = 0; at < entries.length; at += BATCH_COUNT) {
-    const text = JSON.stringify(entries.slice(at, at + BATCH_COUNT)).slice(1, -1)
-    pieces.push(Buffer.from(at === 0 ? text : `,${text}`))
-  }
-  return [...pieces, Buffer.from(']}')]
+/** Yields an index in pieces. */
+export function* encodeIndex(header: BackupHeader, entries: Iterable<ResultEntry>): Generator<Buffer, void, void> {
+  yield Buffer.from(`${JSON.stringify(header).slice(0, -1)},"entries":[`)
+  for (const piece of jsonPieces(entries)) yield Buffer.from(piece)
+  yield Buffer.from(']}')
 }
 
 /** Passes each entry of an untrusted index to `visit`, and returns the header. Throws if any part is invalid. */

@@ -12,9 +12,18 @@ import {
   type UnitId,
   ownsJobsOf,
 } from '../../protocol/index.ts'
-import { encodeFiles, sha256Of, type FileRequest, type ListLine, type ListRequest } from '../../data/results/index.ts'
+import {
+  encodeFiles,
+  sha256Of,
+  type FileEntry,
+  type FileRequest,
+  type ListLine,
+  type ListRequest,
+  type ResultEntry,
+} from '../../data/results/index.ts'
 import { decodeStatement, type ReadAccess, type Reading } from '../http/index.ts'
-import { withHash, type BackupFile, type ReadBackup } from './backup-file.ts'
+import { unreadableEntry } from './backup-contents.ts'
+import type { BackupFile, ReadBackup } from './backup-file.ts'
 import type { Arrival } from './backup-receiver.ts'
 import type { BackupStore } from './backup-store.ts'
 import type { LostResults } from './lost-results.ts'
@@ -67,12 +76,9 @@ export class HeldResults {
     for (const unitId of request.unitIds)
       try {
         const results = await this.#open(request.node, unitId, call)
-        for (let entry of selector.select(await results.entries(selector))) {
-          if (request.hashes && entry.type === 'file' && !entry.isOmitted && entry.sha256 === undefined)
-            entry = withHash(
-              entry,
-              await sha256Of(results.read(entry.name, entry.bytes)).catch((error: Error) => error),
-            )
+        for (const found of await selector.select(await results.entries(selector))) {
+          const lacksHash = request.hashes && found.type === 'file' && !found.isOmitted && found.sha256 === undefined
+          const entry = lacksHash ? await withHash(found, results) : found
           yield { type: 'entry', unitId, entry }
           if (slice.isOver) await slice.next()
         }
@@ -154,4 +160,11 @@ export class HeldResults {
     }
     this.#verified.set(call, owner)
   }
+}
+
+function withHash(file: FileEntry, results: UnitResults): Promise<ResultEntry> {
+  return sha256Of(results.read(file.name, file.bytes)).then(
+    (sha256) => ({ ...file, sha256 }),
+    (error: Error) => unreadableEntry(file, error.message),
+  )
 }

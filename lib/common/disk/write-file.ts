@@ -30,17 +30,18 @@ export async function writeFileAtomic(
   await throughTemporary(path, bytes, options, (temporary) => rename(temporary, path))
 }
 
-/** Replaces a file as `writeFileAtomic` does, but blocks until it is done. */
+/** Replaces a file as `writeFileAtomic` does, but blocks until it is done. A generator yields the file in pieces. */
 export function writeFileAtomicSync(
   path: string,
-  bytes: Uint8Array | string,
+  bytes: Uint8Array | string | Generator<string>,
   { mode = 0o600, sync = true }: WriteFileOptions = {},
 ): void {
   const temporary = temporaryBeside(path)
   try {
     useAndClose(openSync(temporary, 'wx', mode), (file) => {
       if (mode & GROUP_AND_OTHER_BITS) fchmodSync(file, mode)
-      writeFileSync(file, bytes)
+      for (const piece of typeof bytes === 'string' || ArrayBuffer.isView(bytes) ? [bytes] : bytes)
+        writeFileSync(file, piece)
       if (sync) fsyncSync(file)
     })
     renameSync(temporary, path)

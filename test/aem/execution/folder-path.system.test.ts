@@ -24,7 +24,7 @@ describe.each(isolators)('isolated by $name, a folder', ({ isolator }) => {
     await started.exitOf(order.unitId)
     expect(text(started, order.unitId) + stdout).toBe(`${folder.directory}\n`.repeat(4))
     const directory = started.launcher.directoryOf(order.unitId)
-    expect(await changesIn(directory)).toContainEqual({ type: 'link', name: 'b', target: 'a' })
+    expect([...(await changesIn(directory))]).toContainEqual({ type: 'link', name: 'b', target: 'a' })
     expect((await listOutputs(directory.work, ['b'])).files).toEqual([{ name: 'b', bytes: 2 }])
   })
 

@@ -28,8 +28,8 @@ test('merged elements stay readable across a restart, and are deleted with their
   const open = (element: number) => [launcher.orderOf(idOf(element))!, launcher.directoryOf(idOf(element))] as const
   expect([1, 2, 3].map((element) => text(second, idOf(element)))).toEqual(['', '', 'printed\n'])
   expect(launcher.orderOf(idOf(2))).toMatchObject({ unitId: idOf(2), jobId: `${'a'.repeat(26)}_2` })
-  expect(await new SandboxResults(...open(2)).entries()).toEqual([])
-  expect(await new SandboxResults(...open(4)).entries()).toMatchObject([
+  expect([...(await new SandboxResults(...open(2)).entries())]).toEqual([])
+  expect([...(await new SandboxResults(...open(4)).entries())]).toMatchObject([
     { name: 'a', bytes: 5 },
     { name: 'b', target: 'a' },
   ])

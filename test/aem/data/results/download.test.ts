@@ -205,10 +205,15 @@ test('refuses more data than was listed, and leaves no partial file', async () =
   expect([skipped[0]?.error?.code, treeOf(root)]).toEqual(['MESSAGE_MALFORMED', { good: 'fine' }])
 })
 
-test('files in a git directory are selected only by name', () => {
+test('files in a git directory are selected only by name', async () => {
   const entries = ['.git/config', 'sub/.GIT/config', 'sub/.git', '.gitignore'].map((name) => file(name, ''))
-  const selected = (paths?: string[]): string[] => new Selector({ paths }).select(entries).map(({ name }) => name)
-  expect([selected(), selected(['sub']), selected(['.git'])]).toEqual([['.gitignore'], [], ['.git/config']])
+  const selected = async (paths?: string[]): Promise<string[]> =>
+    [...(await new Selector({ paths }).select(entries))].map(({ name }) => name)
+  expect(await Promise.all([selected(), selected(['sub']), selected(['.git'])])).toEqual([
+    ['.gitignore'],
+    [],
+    ['.git/config'],
+  ])
 })
 
 test.each(['.', 'result'])('forgets the fetched jobs after %s is removed and nothing is left', async (name) => {

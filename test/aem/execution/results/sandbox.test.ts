@@ -26,7 +26,7 @@ beforeEach(() => {
 })
 
 const changesOf = async (directory: UnitDirectory): Promise<string[]> =>
-  (await sealResults(directory)).map(({ type, name }) => `${type} ${name}`)
+  [...(await sealResults(directory))].map(({ type, name }) => `${type} ${name}`)
 
 test('a name that is not UTF-8 is an error only if the unit wrote the file', async () => {
   const write = (name: string): void => writeFileSync(Buffer.from(`${unit.work}/${name}`, 'latin1'), '')

@@ -61,14 +61,14 @@ test('every kind of change survives two moves, and still counts as a result', as
   const first = await sandboxWith(inputs)
   first.sh(`echo more >>edited; rm -r removed gone was-file was-dir; mkdir -p was-file empty repo/.git; echo x >was-dir
     echo y >was-file/é; echo z >repo/.git/HEAD; ln -s same link; touch tool; chmod 750 tool`)
-  const results = await sealResults(first)
+  const results = [...(await sealResults(first))]
   await first.capture()
   const second = await restored(first, inputs)
   await second.capture()
   const third = await restored(second, inputs)
   const list = "find . -printf '%p %y %l\\n' -type f -printf '%p %m\\n' | sort; grep -r . . | sort"
   expect(third.sh(list)).toBe(first.sh(list))
-  expect((await differenceOf(third)).entries).toMatchObject(results.map(({ type, name }) => ({ type, name })))
+  expect([...(await differenceOf(third)).entries]).toMatchObject(results.map(({ type, name }) => ({ type, name })))
 })
 
 test('a temporary home moves too, without caches, credentials or other temporary files', async () => {

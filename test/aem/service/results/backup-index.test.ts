@@ -25,7 +25,7 @@ async function decode(text: string, chunkBytes: number): Promise<object> {
 test('an index is the JSON that every release reads', () => {
   for (const length of [0, 1, 2_001]) {
     const entries = Array.from({ length }, (_, at) => file(String(at)))
-    expect(Buffer.concat(encodeIndex(header, entries)).toString()).toBe(JSON.stringify({ ...header, entries }))
+    expect(Buffer.concat([...encodeIndex(header, entries)]).toString()).toBe(JSON.stringify({ ...header, entries }))
   }
 })
 
@@ -47,7 +47,7 @@ test('refuses an index that is cut short, lacks its entries or has an invalid on
 })
 
 test('the requests of a download share one reading of the index, unless it failed', async () => {
-  const index = Buffer.concat(encodeIndex(header, [file('a', 2), file('b', 3), file('a', 2)]))
+  const index = Buffer.concat([...encodeIndex(header, [file('a', 2), file('b', 3), file('a', 2)])])
   const data = Buffer.concat([Buffer.alloc(4), index, Buffer.from('aabbb')])
   data.writeUInt32BE(index.length)
   let opensCount = 0

@@ -1,0 +1,98 @@
+import { constants, deflateRawSync, inflateRawSync } from 'node:zlib'
+import { TimeSlice } from '../folders/index.ts'
+import type { ResultEntry } from './entries.ts'
+
+/** How many entries are compressed together. A larger page compresses better, but each reader holds one as objects. */
+export const PAGE_COUNT = 250
+/** How many entries are sorted as objects. With shorter runs, more pages are open at once while the runs are merged. */
+export const RUN_COUNT = 5_000
+
+/** Entries that can be read any number of times: an array or an `EntryList`. */
+export interface ResultEntries extends Iterable<ResultEntry> {
+  readonly length: number
+}
+
+/**
+ * An append-only list of entries, in pages of compressed JSON outside V8's heap. An entry takes about 10 bytes, or 50
+ * with a hash. As an object it takes hundreds, and the heap grows by a multiple of that.
+ */
+export class EntryList implements ResultEntries {
+  readonly #pages: Uint8Array[] = []
+  #last: ResultEntry[] = []
+
+  get length(): number {
+    return this.#pages.length * PAGE_COUNT + this.#last.length
+  }
+
+  push(entry: ResultEntry): void {
+    this.#last.push(entry)
+    if (this.#last.length < PAGE_COUNT) return
+    const page = deflateRawSync(JSON.stringify(this.#last), { level: constants.Z_BEST_SPEED })
+    // zlib returns a part of a larger buffer.
+    this.#pages.push(new Uint8Array(page))
+    this.#last = []
+  }
+
+  /** Appends many entries without blocking the event loop. */
+  async pushAll(entries: Iterable<ResultEntry>): Promise<this> {
+    const slice = new TimeSlice()
+    for (const entry of entries) {
+      this.push(entry)
+      if (slice.isOver) await slice.next()
+    }
+    return this
+  }
+
+  *[Symbol.iterator](): Generator<ResultEntry, void, void> {
+    for (const page of this.#pages) yield* JSON.parse(inflateRawSync(page).toString()) as ResultEntry[]
+    yield* this.#last
+  }
+}
+
+/** Returns the wanted entries in the order of their names, to be read once. Those with equal names keep their order. */
+export async function sortByName(
+  entries: Iterable<ResultEntry>,
+  isWanted: (entry: ResultEntry) => boolean,
+): Promise<Iterable<ResultEntry>> {
+  const slice = new TimeSlice()
+  const runs: Iterable<ResultEntry>[] = []
+  let run: ResultEntry[] = []
+  for (const entry of entries) {
+    if (isWanted(entry)) run.push(entry)
+    if (slice.isOver) await slice.next()
+    if (run.length < RUN_COUNT) continue
+    runs.push(await new EntryList().pushAll(run.sort(byName)))
+    run = []
+  }
+  return mergeRuns([...runs, run.sort(byName)])
+}
+
+/** Yields the JSON of entries a page at a time, without brackets. Each piece but the first starts with a comma. */
+export function* jsonPieces(entries: Iterable<ResultEntry>): Generator<string, void, void> {
+  const page: ResultEntry[] = []
+  let separator = ''
+  const take = (): string => separator + JSON.stringify(page.splice(0)).slice(1, -1)
+  for (const entry of entries) {
+    page.push(entry)
+    if (page.length < PAGE_COUNT) continue
+    yield take()
+    separator = ','
+  }
+  if (page.length > 0) yield take()
+}
+
+function byName({ name: one }: ResultEntry, { name: other }: ResultEntry): number {
+  return one < other ? -1 : Number(one > other)
+}
+
+function* mergeRuns(runs: readonly Iterable<ResultEntry>[]): Generator<ResultEntry, void, void> {
+  if (runs.length === 1) return yield* runs[0]!
+  const middle = Math.floor(runs.length / 2)
+  const later = mergeRuns(runs.slice(middle))
+  let next = later.next()
+  for (const entry of mergeRuns(runs.slice(0, middle))) {
+    for (; !next.done && next.value.name < entry.name; next = later.next()) yield next.value
+    yield entry
+  }
+  for (; !next.done; next = later.next()) yield next.value
+}

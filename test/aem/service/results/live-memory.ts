@@ -1,0 +1,51 @@
+// Prints the most live heap, in bytes, while a sealed unit with many files is backed up, listed and read.
+// Usage: node --expose-gc live-memory.ts DIRECTORY FILES
+
+import assert from 'node:assert/strict'
+import { createWriteStream, linkSync, mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import type { ResultEntry } from '../../../../aem/data/results/index.ts'
+import { SandboxResults, Selector, storeResults } from '../../../../aem/execution/results/index.ts'
+import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
+import type { UnitOrder } from '../../../../aem/protocol/index.ts'
+import { BackupFile, packBackup } from '../../../../aem/service/results/backup-file.ts'
+
+const [root, filesCount] = [process.argv[2]!, Number(process.argv[3])]
+const owner = '12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA'
+const order = { owner, outputs: [], count: 1, run: 'true' } as unknown as UnitOrder
+const unit = new UnitDirectory(root)
+
+function seal(): void {
+  mkdirSync(unit.work)
+  for (const stream of ['stdout', 'stderr'] as const) writeFileSync(unit.stream(stream), '')
+  const entries = Array.from({ length: filesCount }, (_, at): ResultEntry => {
+    const [name, original] = [`result-${at}`, `result-${at - (at % 1_000)}`]
+    if (name === original) writeFileSync(join(unit.work, name), 'x')
+    else linkSync(join(unit.work, original), join(unit.work, name))
+    return { type: 'file', name, bytes: 1, mode: 0o644, mtimeMs: at + 0.5 }
+  })
+  storeResults(unit, entries)
+}
+
+let peakBytes = 0
+function measure(): void {
+  gc!()
+  peakBytes = Math.max(peakBytes, process.memoryUsage().heapUsed)
+}
+
+seal()
+const sampling = setInterval(measure, 200)
+const packed = await packBackup(order, unit, 2 ** 30)
+await pipeline(packed.chunks(), createWriteStream(join(root, 'backup')))
+for (const results of [new SandboxResults(order, unit), await BackupFile.open(join(root, 'backup'))]) {
+  let bytes = 0
+  for (const { name } of await new Selector({}).select(await results.entries())) {
+    if (bytes === filesCount / 2) measure()
+    for await (const chunk of results.read(name, 1)) bytes += chunk.length
+  }
+  assert.equal(bytes, filesCount)
+}
+clearInterval(sampling)
+assert(packed.isComplete)
+console.log(peakBytes)
