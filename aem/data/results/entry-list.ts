@@ -16,15 +16,15 @@ export interface ResultEntries extends Iterable<ResultEntry> {
  * An append-only list of entries, in pages of compressed JSON outside V8's heap. An entry takes about 10 bytes, or 50
  * with a hash. As an object it takes hundreds, and the heap grows by a multiple of that.
  */
-export class EntryList implements ResultEntries {
+export class EntryList<Entry extends ResultEntry = ResultEntry> implements ResultEntries {
   readonly #pages: Uint8Array[] = []
-  #last: ResultEntry[] = []
+  #last: Entry[] = []
 
   get length(): number {
     return this.#pages.length * PAGE_COUNT + this.#last.length
   }
 
-  push(entry: ResultEntry): void {
+  push(entry: Entry): void {
     this.#last.push(entry)
     if (this.#last.length < PAGE_COUNT) return
     const page = deflateRawSync(JSON.stringify(this.#last), { level: constants.Z_BEST_SPEED })
@@ -34,7 +34,7 @@ export class EntryList implements ResultEntries {
   }
 
   /** Appends many entries without blocking the event loop. */
-  async pushAll(entries: Iterable<ResultEntry>): Promise<this> {
+  async pushAll(entries: Iterable<Entry>): Promise<this> {
     const slice = new TimeSlice()
     for (const entry of entries) {
       this.push(entry)
@@ -43,28 +43,31 @@ export class EntryList implements ResultEntries {
     return this
   }
 
-  *[Symbol.iterator](): Generator<ResultEntry, void, void> {
-    for (const page of this.#pages) yield* JSON.parse(inflateRawSync(page).toString()) as ResultEntry[]
+  *[Symbol.iterator](): Generator<Entry, void, void> {
+    for (const page of this.#pages) yield* JSON.parse(inflateRawSync(page).toString()) as Entry[]
     yield* this.#last
   }
 }
 
-/** Returns the wanted entries in the order of their names, to be read once. Those with equal names keep their order. */
-export async function sortByName(
-  entries: Iterable<ResultEntry>,
-  isWanted: (entry: ResultEntry) => boolean,
-): Promise<Iterable<ResultEntry>> {
+type Compare<Entry> = (one: Entry, other: Entry) => number
+
+/** Returns the wanted entries in order, to be read once. The sort is stable. */
+export async function sortEntries<Entry extends ResultEntry>(
+  entries: Iterable<Entry>,
+  compare: Compare<Entry>,
+  isWanted: (entry: Entry) => boolean = () => true,
+): Promise<Iterable<Entry>> {
   const slice = new TimeSlice()
-  const runs: Iterable<ResultEntry>[] = []
-  let run: ResultEntry[] = []
+  const runs: Iterable<Entry>[] = []
+  let run: Entry[] = []
   for (const entry of entries) {
     if (isWanted(entry)) run.push(entry)
     if (slice.isOver) await slice.next()
     if (run.length < RUN_COUNT) continue
-    runs.push(await new EntryList().pushAll(run.sort(byName)))
+    runs.push(await new EntryList<Entry>().pushAll(run.sort(compare)))
     run = []
   }
-  return mergeRuns([...runs, run.sort(byName)])
+  return mergeRuns([...runs, run.sort(compare)], compare)
 }
 
 /** Yields the JSON of entries a page at a time, without brackets. Each piece but the first starts with a comma. */
@@ -81,17 +84,17 @@ export function* jsonPieces(entries: Iterable<ResultEntry>): Generator<string, v
   if (page.length > 0) yield take()
 }
 
-function byName({ name: one }: ResultEntry, { name: other }: ResultEntry): number {
+export function byName({ name: one }: ResultEntry, { name: other }: ResultEntry): number {
   return one < other ? -1 : Number(one > other)
 }
 
-function* mergeRuns(runs: readonly Iterable<ResultEntry>[]): Generator<ResultEntry, void, void> {
+function* mergeRuns<Entry>(runs: readonly Iterable<Entry>[], compare: Compare<Entry>): Generator<Entry, void, void> {
   if (runs.length === 1) return yield* runs[0]!
   const middle = Math.floor(runs.length / 2)
-  const later = mergeRuns(runs.slice(middle))
+  const later = mergeRuns(runs.slice(middle), compare)
   let next = later.next()
-  for (const entry of mergeRuns(runs.slice(0, middle))) {
-    for (; !next.done && next.value.name < entry.name; next = later.next()) yield next.value
+  for (const entry of mergeRuns(runs.slice(0, middle), compare)) {
+    for (; !next.done && compare(next.value, entry) < 0; next = later.next()) yield next.value
     yield entry
   }
   for (; !next.done; next = later.next()) yield next.value

@@ -11,7 +11,7 @@ export {
   type ResultEntry,
   type Selection,
 } from './entries.ts'
-export { EntryList, jsonPieces, sortByName, type ResultEntries } from './entry-list.ts'
+export { byName, EntryList, jsonPieces, sortEntries, type ResultEntries } from './entry-list.ts'
 export { readRange, sha256Of } from './file-io.ts'
 export { FilePrefix } from './file-prefix.ts'
 export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'
@@ -31,4 +31,5 @@ export {
   type ResultSource,
   type ResultUnit,
 } from './listing.ts'
+export { PagedListing } from './paged-listing.ts'
 export { hasBuildFile, touchEdits } from './edits.ts'

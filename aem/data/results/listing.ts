@@ -67,6 +67,18 @@ export async function listResults(
   selection: Selection,
 ): Promise<Listing> {
   const found = new Map(units.map(({ unitId }): [UnitId, ResultEntry[]] => [unitId, []]))
+  const { origins, ...rest } = await visitResults(source, units, selection, (id, entry) => found.get(id)?.push(entry))
+  const entries = origins.flatMap((origin) => found.get(origin.unit.unitId)!.map((entry) => ({ ...origin, entry })))
+  return { entries, ...rest }
+}
+
+/** Passes each entry to `visit` as it arrives. `origins` has the units whose lists were complete, in order. */
+export async function visitResults(
+  source: ResultSource,
+  units: readonly ResultUnit[],
+  selection: Selection,
+  visit: (unitId: UnitId, entry: ResultEntry) => void,
+): Promise<Omit<Listing, 'entries'> & { readonly origins: readonly Omit<ListedEntry, 'entry'>[] }> {
   const outcomes = new Map<UnitId, PeerId | RoostError>()
   const absent = new Map<UnitId, RoostError>()
   const unmatched = new Set(selection.paths)
@@ -80,7 +92,7 @@ export async function listResults(
             hint: 'fetch one directory or one array element at a time',
           })
         if (line.type === 'entry') {
-          found.get(line.unitId)?.push(line.entry)
+          visit(line.unitId, line.entry)
           for (const path of line.matched ?? []) unmatched.delete(path)
         } else outcomes.set(line.unitId, line.type === 'end' ? line.replica : errorFromRecord(line.error))
         if (line.type === 'end' && line.absence) absent.set(line.unitId, errorFromRecord(line.absence))
@@ -89,7 +101,7 @@ export async function listResults(
       for (const unitId of unitIds) if (!outcomes.has(unitId)) outcomes.set(unitId, asRoostError(thrown))
     }
   })
-  const entries: ListedEntry[] = []
+  const origins: Omit<ListedEntry, 'entry'>[] = []
   const failures: Listing['failures'][number][] = []
   const absences: typeof failures = []
   for (const unit of units) {
@@ -97,11 +109,9 @@ export async function listResults(
     if (absence) absences.push({ unit, error: absence })
     const outcome = outcomes.get(unit.unitId) ?? new RoostError('CONNECTION_LOST', 'the file list is incomplete')
     if (outcome instanceof RoostError) failures.push({ unit, error: outcome })
-    else
-      for (const entry of found.get(unit.unitId) ?? [])
-        entries.push({ unit, replica: outcome, entry, ...(absence && { absence }) })
+    else origins.push({ unit, replica: outcome, ...(absence && { absence }) })
   }
-  return { entries, failures, ...(absences.length > 0 && { absences }), unmatched: [...unmatched] }
+  return { origins, failures, ...(absences.length > 0 && { absences }), unmatched: [...unmatched] }
 }
 
 /** Lists the results below a directory, including the contents of caches. */

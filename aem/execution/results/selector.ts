@@ -1,5 +1,5 @@
 import { RoostError } from '../../../overlay/index.ts'
-import { sortByName, type ResultEntry, type Selection } from '../../data/results/index.ts'
+import { byName, sortEntries, type ResultEntry, type Selection } from '../../data/results/index.ts'
 import { Patterns, patternsFault } from '../staging/index.ts'
 
 /** Applies a selection. The node that has the results uses it, and so does the owner's node, which trusts no list. */
@@ -38,7 +38,7 @@ export class Selector {
 
   /** Selects from a unit's entries, in the order of their names. The result can be read once. */
   async select(entries: Iterable<ResultEntry>): Promise<Iterable<ResultEntry>> {
-    return this.#oneForEachName(await sortByName(entries, (entry) => this.match(entry) !== undefined))
+    return this.#oneForEachName(await sortEntries(entries, byName, (entry) => this.match(entry) !== undefined))
   }
 
   /** A declared link counts as the file that it points to, unless all are selected. */

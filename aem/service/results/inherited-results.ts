@@ -1,15 +1,17 @@
 import { setTimeout } from 'node:timers/promises'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { earlierJobFor, OVERLAY_ROOT, type JobId, type UnitOrder } from '../../protocol/index.ts'
+import { TimeSlice } from '../../data/folders/index.ts'
 import {
   cachesIn,
   Destination,
   download,
   isUnchangedInput,
-  listResults,
-  listWithCaches,
+  PagedListing,
+  type ListedEntry,
   type ReplacePolicy,
   type ResultSource,
+  type ResultUnit,
 } from '../../data/results/index.ts'
 import { encodeStatement } from '../http/index.ts'
 import type { ResultCall } from './held-results.ts'
@@ -83,30 +85,56 @@ async function apply(
   }
   const units = await plans.unitsOf(call.jobId, call.signal)
   const exited = units.filter(({ hasExited }) => hasExited)
-  const { entries, failures } = await (overlay
-    ? listWithCaches(source, exited, OVERLAY_ROOT)
-    : listResults(source, exited, { hashes: true }))
-  if (failures[0]) throw failures[0].error
+  const listing = await (overlay ? listOverlay(source, exited) : PagedListing.of(source, exited, { hashes: true }))
   const destination = new Destination(sandbox, {
     policy: overlay ? { decide: () => 'replace' } : LAST_WRITER_WINS,
     suffix: `.roost-${call.jobId.slice(0, 10)}`,
   })
-  const [conflict, ...others] = overlay ? [] : await writes.find(entries, destination)
-  if (conflict) throw new ParallelWriteError(conflict, others.length)
-  for (const { entry } of entries)
+  if (!overlay) await requireNoConflicts(writes.find(listing, destination))
+  const slice = new TimeSlice()
+  for (const { entry } of listing) {
     if (entry.type === 'deleted') await destination.remove(entry, { isForced: Boolean(overlay) })
+    if (slice.isOver) await slice.next()
+  }
+  const warnings = [exited.length < units.length ? ['the files of its unfinished units are not included'] : []]
+  for (const { entries } of listing.pages()) warnings.push(await applyPage(source, entries, destination))
+  writes.add(listing)
+  return warnings.flat().map((text) => `job ${call.jobId}: ${text}`)
+}
+
+/** Lists an overlay, including the contents of caches. */
+async function listOverlay(source: ResultSource, units: readonly ResultUnit[]): Promise<PagedListing> {
+  const listing = await PagedListing.of(source, units, { paths: [OVERLAY_ROOT] })
+  const { caches } = listing
+  return caches.length === 0 ? listing : PagedListing.of(source, units, { paths: [OVERLAY_ROOT, ...caches] })
+}
+
+async function requireNoConflicts(conflicts: AsyncIterable<ParallelWrite>): Promise<void> {
+  let first: ParallelWrite | undefined
+  let count = 0
+  for await (const conflict of conflicts) {
+    first ??= conflict
+    count++
+  }
+  if (first) throw new ParallelWriteError(first, count - 1)
+}
+
+/** Downloads entries, and returns warnings. Throws `TRANSFER_FAILED` if a file does not arrive. */
+async function applyPage(
+  source: ResultSource,
+  entries: readonly ListedEntry[],
+  destination: Destination,
+): Promise<string[]> {
   const { placed, skipped } = await download(source, entries, destination, { keepsAllLinks: true })
   const failed = skipped.find(({ entry, error }) => error && entry.type !== 'skipped')
   if (failed) throw new RoostError('TRANSFER_FAILED', `${JSON.stringify(failed.entry.name)}: ${failed.reason}`)
-  writes.add(entries)
   return [
-    ...(exited.length < units.length ? ['the files of its unfinished units are not included'] : []),
     ...cachesIn(entries).map((name) => `the cache directory ${name} is not included`),
     ...skipped.map(({ entry, reason }) => `skipped ${JSON.stringify(entry.name)}: ${reason}`),
     ...placed
       .filter(({ entry, placement }) => placement.name !== entry.name)
       .map(({ entry, placement }) => `another version of ${entry.name} is in ${placement.name}`),
-  ].map((text) => `job ${call.jobId}: ${text}`)
+  ]
 }
 
 class ParallelWriteError extends RoostError {

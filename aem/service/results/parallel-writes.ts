@@ -1,5 +1,6 @@
 import { parseElementId, parseUnitId, submittedIdOf, type JobId } from '../../protocol/index.ts'
-import type { Base, Destination, ListedEntry } from '../../data/results/index.ts'
+import { TimeSlice } from '../../data/folders/index.ts'
+import type { Base, Destination, ListedEntry, PagedListing } from '../../data/results/index.ts'
 
 /** Covers the precision that a modification time loses when it is set. */
 const MTIME_TOLERANCE_MS = 0.01
@@ -22,46 +23,59 @@ export interface ParallelWrite {
  * those jobs, so it goes by their results: both started from the same version of the file, or both created it.
  */
 export class ParallelWrites {
-  readonly #writes = new Map<string, Write[]>()
+  readonly #earlier: PagedListing[] = []
   readonly #nameOf: (job: JobId) => Promise<string>
 
   constructor(nameOf: (job: JobId) => Promise<string>) {
     this.#nameOf = nameOf
   }
 
-  /** Compares a job's results with those that were added. Call it before they are applied to the sandbox. */
-  async find(entries: readonly ListedEntry[], sandbox: Pick<Destination, 'statsOf'>): Promise<ParallelWrite[]> {
-    const found = new Map<string, ParallelWrite>()
-    for (const listed of entries) {
-      const { name } = listed.entry
-      const [write, earlier] = [writeOf(listed), this.#writes.get(name)]
-      if (!write || !earlier || found.has(name)) continue
-      for (const other of earlier) {
-        if (submittedIdOf(other.job) === submittedIdOf(write.job)) continue
-        if (!isSameVersion(other.base, write.base) || other.sha256 === write.sha256) continue
-        // The user has merged the two versions since.
-        const localMs = sandbox.statsOf(name)?.mtimeMs ?? 0
-        if (localMs > Math.max(write.mtimeMs, earlier.at(-1)!.mtimeMs, other.mtimeMs) + MTIME_TOLERANCE_MS) continue
-        if (await this.#areRunsOfOneElement(other.job, write.job)) continue
-        found.set(name, { name, jobs: [other.job, write.job] })
-        break
+  /** Yields the conflicts of a job's results with those that were added. Call it before they are applied. */
+  async *find(listing: PagedListing, sandbox: Pick<Destination, 'statsOf'>): AsyncGenerator<ParallelWrite, void, void> {
+    if (this.#earlier.length === 0) return
+    const slice = new TimeSlice()
+    const cursors = this.#earlier.map((earlier) => {
+      const rest = earlier[Symbol.iterator]()
+      return { rest, next: rest.next() }
+    })
+    for (const { entries, lastName } of listing.pages()) {
+      const writes = new Map(entries.map(({ entry }): [string, Write[]] => [entry.name, []]))
+      for (const cursor of cursors)
+        for (; !cursor.next.done && cursor.next.value.entry.name <= lastName; cursor.next = cursor.rest.next()) {
+          const ofName = writes.get(cursor.next.value.entry.name)
+          if (ofName) addWrite(ofName, cursor.next.value)
+          if (slice.isOver) await slice.next()
+        }
+      for (const listed of entries) {
+        const { name } = listed.entry
+        const [write, earlier] = [writeOf(listed), writes.get(name)]
+        const other = write && earlier && (await this.#conflictOf(name, write, earlier, sandbox))
+        if (!other) continue
+        writes.delete(name)
+        yield { name, jobs: [other.job, write.job] }
       }
     }
-    return [...found.values()]
   }
 
-  add(entries: readonly ListedEntry[]): void {
-    for (const listed of entries) {
-      const { name, type } = listed.entry
-      const write = writeOf(listed)
-      if (type === 'deleted') this.#writes.delete(name)
-      if (!write) continue
-      const writes = this.#writes.get(name) ?? []
-      // If several elements of an array write one file, the first keeps the name.
-      const last = writes.at(-1)
-      if (last && submittedIdOf(last.job) === submittedIdOf(write.job)) continue
-      this.#writes.set(name, [...writes, write])
+  add(listing: PagedListing): void {
+    this.#earlier.push(listing)
+  }
+
+  async #conflictOf(
+    name: string,
+    write: Write,
+    earlier: readonly Write[],
+    sandbox: Pick<Destination, 'statsOf'>,
+  ): Promise<Write | undefined> {
+    for (const other of earlier) {
+      if (submittedIdOf(other.job) === submittedIdOf(write.job)) continue
+      if (!isSameVersion(other.base, write.base) || other.sha256 === write.sha256) continue
+      // The user has merged the two versions since.
+      const localMs = sandbox.statsOf(name)?.mtimeMs ?? 0
+      if (localMs > Math.max(write.mtimeMs, earlier.at(-1)!.mtimeMs, other.mtimeMs) + MTIME_TOLERANCE_MS) continue
+      if (!(await this.#areRunsOfOneElement(other.job, write.job))) return other
     }
+    return undefined
   }
 
   /** A partial rerun keeps the array's name and the element's index. */
@@ -70,6 +84,14 @@ export class ParallelWrites {
     if (element === undefined || element !== parseElementId(other)?.element) return false
     return (await this.#nameOf(submittedIdOf(one))) === (await this.#nameOf(submittedIdOf(other)))
   }
+}
+
+/** Adds an entry to the writes of its name. */
+function addWrite(writes: Write[], listed: ListedEntry): void {
+  if (listed.entry.type === 'deleted') writes.length = 0
+  const [write, last] = [writeOf(listed), writes.at(-1)]
+  // If several elements of an array write one file, the first keeps the name.
+  if (write && (!last || submittedIdOf(last.job) !== submittedIdOf(write.job))) writes.push(write)
 }
 
 function writeOf({ entry, unit }: ListedEntry): Write | undefined {

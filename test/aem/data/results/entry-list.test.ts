@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { EntryList, PAGE_COUNT, RUN_COUNT, sortByName } from '../../../../aem/data/results/entry-list.ts'
+import { byName, EntryList, PAGE_COUNT, RUN_COUNT, sortEntries } from '../../../../aem/data/results/entry-list.ts'
 import type { ResultEntry } from '../../../../aem/data/results/index.ts'
 import { readResultsFile, writeResultsFile } from '../../../../aem/execution/results/results-file.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
@@ -24,7 +24,11 @@ test.each([0, ...around(PAGE_COUNT), 3 * PAGE_COUNT + 1])('a list returns its %i
 test.each([0, ...around(RUN_COUNT), 2 * RUN_COUNT + 1])('sorts %i entries stably', async (length) => {
   const entries = entriesOf(length)
   const expected = entries.toSorted((one, other) => (one.name < other.name ? -1 : Number(one.name > other.name)))
-  const sorted = await sortByName([{ type: 'cache', name: '.git' }, ...entries], ({ type }) => type === 'file')
+  const sorted = await sortEntries<ResultEntry>(
+    [{ type: 'cache', name: '.git' }, ...entries],
+    byName,
+    ({ type }) => type === 'file',
+  )
   expect(JSON.stringify([...sorted])).toBe(JSON.stringify(expected))
 })
 

@@ -1,4 +1,4 @@
-// Prints the most live heap, in bytes, while a sealed unit with many files is backed up, listed and read.
+// Prints the most live heap, in bytes, while a sealed unit with many files is backed up, listed, read and inherited.
 // Usage: node --expose-gc live-memory.ts DIRECTORY FILES
 
 import assert from 'node:assert/strict'
@@ -10,6 +10,7 @@ import { SandboxResults, Selector, storeResults } from '../../../../aem/executio
 import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
 import type { UnitOrder } from '../../../../aem/protocol/index.ts'
 import { BackupFile, packBackup } from '../../../../aem/service/results/backup-file.ts'
+import { inherit } from './inheritance.ts'
 
 const [root, filesCount] = [process.argv[2]!, Number(process.argv[3])]
 const owner = '12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA'
@@ -46,6 +47,7 @@ for (const results of [new SandboxResults(order, unit), await BackupFile.open(jo
   }
   assert.equal(bytes, filesCount)
 }
+await inherit(join(root, 'later'), [[await new SandboxResults(order, unit).entries()]])
 clearInterval(sampling)
 assert(packed.isComplete)
 console.log(peakBytes)

@@ -1,0 +1,46 @@
+import {
+  encodeFiles,
+  type FileRequest,
+  type ListRequest,
+  type ResultEntry,
+} from '../../../../aem/data/results/index.ts'
+import type { UnitOrder } from '../../../../aem/protocol/index.ts'
+import { inheritResults } from '../../../../aem/service/results/inherited-results.ts'
+
+/** The results of each element of an array. */
+export type Elements = readonly Iterable<ResultEntry>[]
+
+export const jobIdAt = (at: number): string => 'abc'[at]!.repeat(26)
+
+/** Applies the results of arrays to a sandbox, and returns the warnings. Each file has the number of its element. */
+export function inherit(sandbox: string, jobs: readonly Elements[]): Promise<string[]> {
+  const elementsOf = (id: string): Elements => jobs['abc'.indexOf(id[0]!)]!
+  const elementOf = (unitId: string): string => /_(\d)/.exec(unitId)![1]!
+  const plans = {
+    nameOf: async (id: string) => id,
+    unitsOf: async (id: string) =>
+      elementsOf(id).map((_, element) => ({
+        unitId: `${id}_${element}.1.0`,
+        element,
+        index: 0,
+        node: 'node',
+        hasExited: true,
+      })),
+  }
+  const router = {
+    async *list({ unitIds }: ListRequest) {
+      // Nodes answer in any order.
+      for (const unitId of unitIds.toReversed()) {
+        for (const entry of elementsOf(unitId)[Number(elementOf(unitId))]!) yield { type: 'entry', unitId, entry }
+        yield { type: 'end', unitId, replica: 'node' }
+      }
+    },
+    read: async ({ files }: FileRequest) =>
+      encodeFiles(files, async function* ({ unitId }) {
+        yield Buffer.from(elementOf(unitId))
+      }),
+  }
+  const order = { statement: {}, earlierJobs: jobs.map((_, at) => jobIdAt(at)) } as unknown as UnitOrder
+  const dependencies = { plans, router } as unknown as Parameters<typeof inheritResults>[0]
+  return inheritResults(dependencies, order, sandbox, new AbortController().signal)
+}

@@ -1,0 +1,51 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import type { ResultEntry } from '../../../../aem/data/results/index.ts'
+import { LISTING_PAGE_COUNT } from '../../../../aem/data/results/paged-listing.ts'
+import { temporaryDirectory } from '../../execution/fixture.ts'
+import { inherit, jobIdAt } from './inheritance.ts'
+
+const file = (name: string, sha256: string): ResultEntry => ({
+  type: 'file',
+  name,
+  sha256,
+  bytes: 1,
+  mode: 0o644,
+  mtimeMs: 1e12,
+})
+
+/** Returns entries that take room on a page, and leave nothing in the sandbox. */
+function padding(prefix: string, length: number): ResultEntry[] {
+  return Array.from({ length }, (_, at) => ({ type: 'deleted', name: `${prefix}${at}` }))
+}
+
+const COUNTS = [0, LISTING_PAGE_COUNT - 2, LISTING_PAGE_COUNT - 1, LISTING_PAGE_COUNT, LISTING_PAGE_COUNT + 1]
+
+test.each(COUNTS)('the first element keeps a name that follows %i others', async (count) => {
+  const sandbox = temporaryDirectory()
+  const elements = [
+    [...padding('a', count), file('m', 'one')],
+    [file('m', 'two'), file('z', 'two')],
+    [file('m', 'one')],
+  ]
+  const warnings = await inherit(sandbox, [elements])
+  const tree = Object.fromEntries(readdirSync(sandbox).map((name) => [name, readFileSync(join(sandbox, name), 'utf8')]))
+  expect(tree).toEqual({ m: '0', 'm.roost-element-1': '1', z: '1' })
+  expect(warnings).toEqual([`job ${jobIdAt(0)}: another version of m is in m.roost-element-1`])
+})
+
+test.each(COUNTS)('finds parallel writes to names that follow %i others', async (count) => {
+  const first = [file('b', 'one'), ...padding('c', count), file('m', 'one'), file('same', 'one'), file('z', 'one')]
+  const second = [...padding('a', count), file('m', 'two'), file('same', 'one'), file('z', 'two')]
+  await expect(inherit(temporaryDirectory(), [[first], [second, second]])).rejects.toThrow(
+    `jobs ${jobIdAt(0)}_0 and ${jobIdAt(1)}_0 wrote different contents to "m" and 1 more in parallel`,
+  )
+})
+
+test('a file that a job has deleted does not conflict with a later one', async () => {
+  const sandbox = temporaryDirectory()
+  const deletion: ResultEntry = { type: 'deleted', name: 'm', base: { bytes: 1, mtimeMs: 1e12 } }
+  await inherit(sandbox, [[[file('m', 'one')]], [[deletion]], [[], [file('m', 'two')]]])
+  expect(readFileSync(join(sandbox, 'm'), 'utf8')).toBe('1')
+})
