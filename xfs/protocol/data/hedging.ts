@@ -106,10 +106,8 @@ export class Hedging {
     }
     this.#leftCount = Math.min(this.#leftCount + HEDGE_SHARE, HEDGE_BURST_MAX)
     // Hedge only once: a third store is asked only after failures. If the node stops, the requests fail by themselves.
-    const nothing = (): undefined => undefined
-    let late = this.#isOff
-      ? undefined
-      : sleep(stores[0] === this.#local ? LOCAL_LATE_MS : this.#lateMs).then(nothing, nothing)
+    const delayMs = stores[0] === this.#local ? LOCAL_LATE_MS : this.#lateMs
+    let late = this.#isOff ? undefined : unlessAborted(sleep(delayMs), ending)
     let failure: unknown
     try {
       for (askNext(); asked.size > 0;) {
@@ -163,6 +161,18 @@ export class Hedging {
   #wasLate(store: PeerId): void {
     this.#lateAtMs.renew(store, this.#host.runtime.nowMs)
   }
+}
+
+/**
+ * Resolves when a sleep ends, unless `signal` aborts first. A sleep cannot be cancelled, so from then on it must not
+ * refer to those who waited for it. It would keep the data of every read in memory until that read would have been late.
+ */
+function unlessAborted(sleeping: Promise<void>, signal: AbortSignalLike): Promise<undefined> {
+  let wake: ((nothing: undefined) => void) | undefined
+  const end = (): void => wake?.(undefined)
+  sleeping.then(end, end)
+  signal.addEventListener('abort', () => (wake = undefined))
+  return new Promise((resolve) => (wake = resolve))
 }
 
 /** A sliding window of response times. */

@@ -1,3 +1,4 @@
+import { queryObjects } from 'node:v8'
 import { expect, test } from 'vitest'
 import { Abort, RoostError, type AbortSignalLike, type PeerId } from '../../../../overlay/index.ts'
 import { Hedging } from '../../../../xfs/protocol/data/hedging.ts'
@@ -127,4 +128,17 @@ test("the local store gets a longer delay, and its quick replies do not shorten 
   for (const first of [...Array<PeerId>(100).fill(near), far])
     await hedging.first([first, third], async () => {}, { signal: new Abort(), onFailure: () => {} })
   expect(delaysMs.slice(-2)).toEqual([1_000, 500])
+})
+
+test('a finished read does not stay in memory until it would have been late', async () => {
+  const bench = new Bench()
+  const options = { signal: new Abort(), onFailure: () => {} }
+  const read = await bench.hedging
+    .first([near], async () => new Uint8Array(1), options)
+    .then((data) => new WeakRef(data))
+  await new Promise(setImmediate)
+  // Counting objects starts with a full garbage collection.
+  queryObjects(Bench, { format: 'count' })
+  expect(read.deref()).toBeUndefined()
+  await bench.late()
 })
