@@ -3,6 +3,7 @@ import { CLOCKS_APART_MS } from '../capability.ts'
 import { hashPrefixOf, ORPHAN_MS, volumeNameOf, type VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { Losses } from './losses.ts'
+import { NumberSet } from './number-set.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { ReplyOf } from './volume-client.ts'
 import type { Volumes } from './volumes.ts'
@@ -132,7 +133,7 @@ export class Collector {
     return missing.length
   }
 
-  async #deleteUnreferenced(volume: VolumeId, wanted: ReadonlySet<number>, orphanMs: number): Promise<void> {
+  async #deleteUnreferenced(volume: VolumeId, wanted: NumberSet, orphanMs: number): Promise<void> {
     const { store, host, volumes } = this.#dependencies
     const { runtime } = host
     if (volumes.of(volumeNameOf(volume)).mayHoldSetAside() || !(await this.isFullyReplicated(volume))) return
@@ -210,14 +211,11 @@ export class Collector {
   }
 
   /** Returns the hash prefixes of the objects that the catalog expects on this node. */
-  async #listExpected(
-    volume: VolumeId,
-    onPage?: (hashes: readonly string[]) => Promise<unknown>,
-  ): Promise<ReadonlySet<number>> {
+  async #listExpected(volume: VolumeId, onPage?: (hashes: readonly string[]) => Promise<unknown>): Promise<NumberSet> {
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
     const { runtime } = this.#dependencies.host
     const untilMs = runtime.nowMs + READ_MS_MAX
-    const wanted = new Set<number>()
+    const wanted = new NumberSet()
     for (let from: string | undefined = ''; from !== undefined;) {
       const { hashes, next }: ReplyOf<'held'> = await catalog.query('held', { type: 'held', from })
       for (const hash of hashes) wanted.add(hashPrefixOf(hash))
