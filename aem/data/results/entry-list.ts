@@ -1,4 +1,5 @@
 import { constants, deflateRawSync, inflateRawSync } from 'node:zlib'
+import { free } from '../../../overlay/index.ts'
 import { TimeSlice } from '../folders/index.ts'
 import type { ResultEntry } from './entries.ts'
 
@@ -27,9 +28,7 @@ export class EntryList<Entry extends ResultEntry = ResultEntry> implements Resul
   push(entry: Entry): void {
     this.#last.push(entry)
     if (this.#last.length < PAGE_COUNT) return
-    const page = deflateRawSync(JSON.stringify(this.#last), { level: constants.Z_BEST_SPEED })
-    // zlib returns a part of a larger buffer.
-    this.#pages.push(new Uint8Array(page))
+    this.#pages.push(compress(JSON.stringify(this.#last)))
     this.#last = []
   }
 
@@ -44,9 +43,28 @@ export class EntryList<Entry extends ResultEntry = ResultEntry> implements Resul
   }
 
   *[Symbol.iterator](): Generator<Entry, void, void> {
-    for (const page of this.#pages) yield* JSON.parse(inflateRawSync(page).toString()) as Entry[]
+    for (const page of this.#pages) yield* JSON.parse(decompress(page)) as Entry[]
     yield* this.#last
   }
+}
+
+/** zlib's output buffers are too large for Node.js to share them, so they can be freed at once. */
+const ZLIB_OPTIONS = { level: constants.Z_BEST_SPEED, chunkSize: Math.max(Buffer.poolSize, 64 * 1024) }
+
+function compress(text: string): Uint8Array {
+  const input = Buffer.from(text)
+  const output = deflateRawSync(input, ZLIB_OPTIONS)
+  const page = new Uint8Array(output)
+  free(input)
+  free(new Uint8Array(output.buffer))
+  return page
+}
+
+function decompress(page: Uint8Array): string {
+  const output = inflateRawSync(page, ZLIB_OPTIONS)
+  const text = output.toString()
+  free(new Uint8Array(output.buffer))
+  return text
 }
 
 type Compare<Entry> = (one: Entry, other: Entry) => number

@@ -4,7 +4,7 @@ import type { ListLine, ResultEntry, Selection } from './entries.ts'
 
 export const UNITS_PER_REQUEST_MAX = 250
 export const FILES_PER_REQUEST_MAX = 1_000
-/** The most entries in one listing, which is held in memory. */
+/** The most entries in one listing, which a command holds in memory. */
 const LISTED_COUNT_MAX = 1_000_000
 /** How many requests for listings or files are in flight at once. */
 const REQUESTS_COUNT_MAX = 4

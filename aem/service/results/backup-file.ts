@@ -1,6 +1,6 @@
 import { closeSync, openSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
-import { RoostError } from '../../../overlay/index.ts'
+import { free, RoostError } from '../../../overlay/index.ts'
 import {
   keptFrom,
   SandboxResults,
@@ -106,6 +106,7 @@ async function pack(
   let indexBytes = 0
   for (const piece of encodeIndex(header, entries)) {
     indexBytes += piece.length
+    free(piece)
     if (slice.isOver) await slice.next()
   }
   return {

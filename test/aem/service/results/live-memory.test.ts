@@ -5,15 +5,14 @@ import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 
-async function liveBytes(filesCount: number): Promise<number> {
-  const script = join(import.meta.dirname, 'live-memory.ts')
-  const args = ['--expose-gc', script, temporaryDirectory(), String(filesCount)]
-  return Number((await promisify(execFile)(process.execPath, args)).stdout)
-}
+const FILES_COUNT = 60_000
 
-test('the live heap does not grow with the number of result files', { timeout: 300_000 }, async () => {
-  const [few, many] = [10_000, 60_000]
-  const bytesPerFile = ((await liveBytes(many)) - (await liveBytes(few))) / (many - few)
-  // A name alone takes 32 bytes, and its place in an array 8.
-  expect(bytesPerFile).toBeLessThan(40)
+test('the live heap has no object for each result file', { timeout: 300_000 }, async () => {
+  const script = join(import.meta.dirname, 'live-memory.ts')
+  const args = ['--expose-gc', '--no-flush-bytecode', script, temporaryDirectory(), String(FILES_COUNT)]
+  const { stdout } = await promisify(execFile)(process.execPath, args)
+  const { servingBytes, inheritingBytes } = JSON.parse(stdout) as { servingBytes: number; inheritingBytes: number }
+  // One object for each entry would take 8 MB. Sorting holds 1 MB at a time, and a page of a download 4 MB.
+  expect(servingBytes).toBeLessThan(4e6)
+  expect(inheritingBytes).toBeLessThan(8e6)
 })

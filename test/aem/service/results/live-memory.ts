@@ -1,10 +1,9 @@
-// Prints the most live heap, in bytes, while a sealed unit with many files is backed up, listed, read and inherited.
-// Usage: node --expose-gc live-memory.ts DIRECTORY FILES
+// Prints by how many bytes the live heap grows at most while a sealed unit with many files is backed up, listed, read and inherited.
+// Usage: node --expose-gc --no-flush-bytecode live-memory.ts DIRECTORY FILES
 
 import assert from 'node:assert/strict'
-import { createWriteStream, linkSync, mkdirSync, writeFileSync } from 'node:fs'
+import { closeSync, linkSync, mkdirSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream/promises'
 import type { ResultEntry } from '../../../../aem/data/results/index.ts'
 import { SandboxResults, Selector, storeResults } from '../../../../aem/execution/results/index.ts'
 import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
@@ -36,9 +35,13 @@ function measure(): void {
 }
 
 seal()
+measure()
+const startBytes = peakBytes
 const sampling = setInterval(measure, 200)
 const packed = await packBackup(order, unit, 2 ** 30)
-await pipeline(packed.chunks(), createWriteStream(join(root, 'backup')))
+const fd = openSync(join(root, 'backup'), 'w')
+for await (const chunk of packed.chunks()) writeFileSync(fd, chunk)
+closeSync(fd)
 for (const results of [new SandboxResults(order, unit), await BackupFile.open(join(root, 'backup'))]) {
   let bytes = 0
   for (const { name } of await new Selector({}).select(await results.entries())) {
@@ -47,7 +50,8 @@ for (const results of [new SandboxResults(order, unit), await BackupFile.open(jo
   }
   assert.equal(bytes, filesCount)
 }
+const servingBytes = peakBytes - startBytes
 await inherit(join(root, 'later'), [[await new SandboxResults(order, unit).entries()]])
 clearInterval(sampling)
 assert(packed.isComplete)
-console.log(peakBytes)
+console.log(JSON.stringify({ servingBytes, inheritingBytes: peakBytes - startBytes }))
