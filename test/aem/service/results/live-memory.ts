@@ -34,10 +34,17 @@ function measure(): void {
   peakBytes = Math.max(peakBytes, process.memoryUsage().heapUsed)
 }
 
+/** Measures for a fifth of the time, so that a slow machine takes no more samples than a fast one. */
+function sample(): void {
+  const startMs = performance.now()
+  measure()
+  sampling = setTimeout(sample, 4 * (performance.now() - startMs))
+}
+
 seal()
 measure()
 const startBytes = peakBytes
-const sampling = setInterval(measure, 200)
+let sampling = setTimeout(sample)
 const packed = await packBackup(order, unit, 2 ** 30)
 const fd = openSync(join(root, 'backup'), 'w')
 for await (const chunk of packed.chunks()) writeFileSync(fd, chunk)
@@ -52,6 +59,6 @@ for (const results of [new SandboxResults(order, unit), await BackupFile.open(jo
 }
 const servingBytes = peakBytes - startBytes
 await inherit(join(root, 'later'), [[await new SandboxResults(order, unit).entries()]])
-clearInterval(sampling)
+clearTimeout(sampling)
 assert(packed.isComplete)
 console.log(JSON.stringify({ servingBytes, inheritingBytes: peakBytes - startBytes }))
