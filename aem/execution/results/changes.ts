@@ -5,7 +5,13 @@ import { setTimeout } from 'node:timers/promises'
 import { mapDiskError, writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
 import { NAME_CHARS_MAX } from '../../data/disk/index.ts'
 import { diskPath, listNames, parentOf, readTarget, TimeSlice } from '../../data/folders/index.ts'
-import { ENTRIES_COUNT_MAX, type Base, type ResultEntries, type ResultEntry } from '../../data/results/index.ts'
+import {
+  ENTRIES_COUNT_MAX,
+  EntryList,
+  type Base,
+  type ResultEntries,
+  type ResultEntry,
+} from '../../data/results/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { openDirectoryWithin } from './open-within.ts'
 import { currentPath } from './merged-elements.ts'
@@ -250,8 +256,12 @@ export async function differenceOf(
 }
 
 /** Lists everything below a directory of `root`. A pruned directory is listed as a cache, and is not entered. */
-export function contentsOf(root: string, start: string, prunes: Scope['prunes'] = () => false): Promise<ResultEntry[]> {
-  return compare(root, { start, prunes }, new Map())
+export async function contentsOf(
+  root: string,
+  start: string,
+  prunes: Scope['prunes'] = () => false,
+): Promise<ResultEntry[]> {
+  return [...(await compare(root, { start, prunes }, new Map()))]
 }
 
 /** Shows an observer everything below a directory of `root`, including the contents of caches. */
@@ -277,13 +287,13 @@ async function compare(
   scope: Scope,
   baseline: Baseline,
   observer?: ScanObserver,
-): Promise<ResultEntry[]> {
-  const entries: ResultEntry[] = []
+): Promise<ResultEntries> {
+  const entries = new EntryList()
   const slice = new TimeSlice()
   for (const found of walk(work, scope)) {
     const { name } = found
     if (entries.length >= ENTRIES_COUNT_MAX)
-      return [...entries, skipped('.', `only the first ${ENTRIES_COUNT_MAX} files of a unit can be fetched`)]
+      return entries.pushAll([skipped('.', `only the first ${ENTRIES_COUNT_MAX} files of a unit can be fetched`)])
     observer?.see(found)
     const entry = 'problem' in found ? skipped(name, found.problem) : changeOf(work, found, baseline.get(name))
     if (entry) entries.push(withValidName(entry))
