@@ -94,6 +94,8 @@ export class Nemesis {
     const { shape, episodes, soakMinutes } = this.#options.plan
     this.#say(`starting ${shape.name}; the history is in ${this.#directory}`)
     await this.#grid.start()
+    // The trash and results are kept for days, so only a limit can end their growth within hours.
+    if (soakMinutes !== undefined) await this.#grid.admin.roost('node', 'offer', '--disk', '600MiB')
     await this.#startWorkloads(UPGRADE_WORKLOADS)
     if (shape.isUpgraded) await this.#upgrade()
     await this.#startWorkloads(LATER_WORKLOADS)
