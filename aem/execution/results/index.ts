@@ -6,29 +6,28 @@ export {
   removeBaseline,
   storeBaseline,
   restoreBaseline,
-  sealResults,
   withBaselineInside,
-  contentsOf,
   CLOCK_TICK_MS,
-  differenceOf,
   amendBaseline,
+  stampOf,
+  type Amendment,
+  type Stamp,
+  type Sandbox,
+} from './baseline.ts'
+export {
+  sealResults,
+  contentsOf,
+  differenceOf,
   changeOf,
   changesIn,
   deletionOf,
-  isCache,
-  isInCache,
   visitAll,
-  stampOf,
   storeResults,
   withValidName,
-  type Amendment,
   type Baseline,
-  type Found,
   type ScanObserver,
-  type Visit,
-  type Stamp,
-  type Sandbox,
 } from './changes.ts'
+export { isCache, isInCache, type Found, type Visit } from './sandbox-walk.ts'
 export { listsDeclared, SandboxResults, type UnitResults } from './sandbox-results.ts'
 export { Selector } from './selector.ts'
 export { redirectVariables, UnitLog } from './unit-log.ts'

@@ -11,8 +11,9 @@ import {
 import { TimeSlice } from '../../data/folders/index.ts'
 import { listOutputs } from '../staging/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
-import { contentsOf, differenceOf, isCache } from './changes.ts'
+import { contentsOf, differenceOf } from './changes.ts'
 import { FileOpener } from './open-within.ts'
+import { isCache } from './sandbox-walk.ts'
 import type { Selector } from './selector.ts'
 
 /** The results of one unit, in its sandbox or in a backup. */

@@ -1,0 +1,182 @@
+import { existsSync, lstatSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { open, readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
+import { mapDiskError, writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
+import { TimeSlice } from '../../data/folders/index.ts'
+import type { UnitDirectory } from '../unit-directory.ts'
+import { walk, WHOLE, type Found } from './sandbox-walk.ts'
+
+/**
+ * A baseline has the sizes, times, modes and inodes in a sandbox before its unit started. It is a file in the unit's
+ * directory. Amendments are lines in a second file, so that a few changes do not cost a whole baseline.
+ */
+
+/** The name and size limit of the baseline inside a checkpoint. */
+const CARRIED_NAME = '.roost-baseline'
+const CARRIED_BYTES_MAX = 128 * 1024 ** 2
+
+const [BASELINE, AMENDMENTS] = ['baseline', 'baseline-amendments']
+/** How much of a baseline is encoded before it is written. */
+const PIECE_CHARS = 64 * 1024
+
+/** The resolution of file times on Linux, at worst. */
+export const CLOCK_TICK_MS = 10
+
+export type Stamp = readonly [bytes: number, mtimeMs: number, mode: number, inode: number, target?: string]
+const TIME_AT = 1
+/** The position of the inode in a stamp. It is 0 if the file has moved to another node. */
+export const INODE_AT = 3
+export type Sandbox = Pick<UnitDirectory, 'path' | 'work'>
+
+/** Without `isPresent`, an amendment applies only to a name that the baseline has. */
+export type Amendment = readonly [name: string, stamp: Stamp, isPresent?: boolean]
+
+/** Records the state of a sandbox whose inputs are in place. */
+export function recordBaseline(sandbox: Sandbox): Promise<void> {
+  return storeBaseline(sandbox, stampsIn(sandbox.work))
+}
+
+function* stampsIn(work: string): Generator<Amendment, void, void> {
+  for (const found of walk(work, WHOLE)) if (!('problem' in found)) yield [found.name, stampOf(found)]
+}
+
+/** Replaces a sandbox's baseline with these stamps. */
+export async function storeBaseline(sandbox: Sandbox, stamps: Iterable<Amendment>): Promise<void> {
+  removeBaseline(sandbox)
+  const [file, partial] = [join(sandbox.path, BASELINE), join(sandbox.path, `${BASELINE}.part`)]
+  const count = await writeStamps(partial, stamps, 'w', (json, at) => (at === 0 ? '[' : ',') + json)
+  if (count === 0) return
+  writePiece(partial, ']', 'a')
+  renameSync(partial, file)
+}
+
+/** Updates the baseline for inputs that were written or removed since, without rewriting it. Returns their number. */
+export function amendBaseline({ path }: Sandbox, amendments: Iterable<Amendment>): Promise<number> {
+  return writeStamps(join(path, AMENDMENTS), amendments, 'a', (json) => `${json}\n`)
+}
+
+/** Writes stamps in pieces, and returns their number. Without any, it creates no file. */
+async function writeStamps(
+  file: string,
+  stamps: Iterable<Amendment>,
+  firstFlag: 'w' | 'a',
+  frame: (json: string, at: number) => string,
+): Promise<number> {
+  const slice = new TimeSlice()
+  let [piece, flag, count, isRecent] = ['', firstFlag, 0, false]
+  const flush = (): void => {
+    writePiece(file, piece, flag)
+    ;[piece, flag] = ['', 'a']
+  }
+  for (const row of stamps) {
+    const [, stamp] = row
+    piece += frame(JSON.stringify(row), count)
+    count += 1
+    isRecent ||= !isDirectory(stamp) && Math.abs(Date.now() - stamp[TIME_AT]) < CLOCK_TICK_MS
+    if (piece.length >= PIECE_CHARS) flush()
+    if (slice.isOver) await slice.next()
+  }
+  if (piece !== '') flush()
+  // A write within the same tick would leave the file's time unchanged.
+  if (isRecent) await setTimeout(CLOCK_TICK_MS)
+  return count
+}
+
+function writePiece(file: string, piece: string, flag: 'w' | 'a'): void {
+  try {
+    writeFileSync(file, piece, { flag, mode: 0o600 })
+  } catch (thrown) {
+    throw mapDiskError(thrown, file)
+  }
+}
+
+export async function loadBaseline(path: string): Promise<Map<string, Stamp>> {
+  const stamps = new Map(await loadJson<[string, Stamp][]>(join(path, BASELINE)))
+  const lines = (await readIfPresent(join(path, AMENDMENTS)))?.split('\n').slice(0, -1) ?? []
+  for (const line of lines) {
+    const [name, stamp, isPresent = stamps.has(name)] = JSON.parse(line) as Amendment
+    if (isPresent) stamps.set(name, stamp)
+    else stamps.delete(name)
+  }
+  return stamps
+}
+
+/** Moves a baseline along with the files that it describes. The unit that loses it must be sealed. */
+export function moveBaseline(from: Sandbox, to: Sandbox): void {
+  for (const name of [AMENDMENTS, BASELINE])
+    if (existsSync(join(from.path, name))) renameSync(join(from.path, name), join(to.path, name))
+}
+
+export function removeBaseline({ path }: Sandbox): void {
+  for (const name of [BASELINE, AMENDMENTS]) rmSync(join(path, name), { force: true })
+}
+
+/** Returns whether a unit started with files that `sealResults` has to tell from its results. */
+export function hasBaseline({ path }: Sandbox): boolean {
+  return existsSync(join(path, BASELINE))
+}
+
+/** Frees the space that the baseline of a sealed unit takes. */
+export function discardBaseline(sandbox: Sandbox): void {
+  if (existsSync(join(sandbox.path, 'results'))) removeBaseline(sandbox)
+}
+
+/** Puts the baseline into the sandbox while `pack` runs, so that a checkpoint still tells inputs from results. */
+export async function withBaselineInside<Result>(
+  { path, work }: Sandbox,
+  pack: () => Promise<Result>,
+): Promise<Result> {
+  const stamps = await loadBaseline(path)
+  const carried = join(work, CARRIED_NAME)
+  await rm(carried, { force: true })
+  const file = await open(carried, 'wx')
+  try {
+    // tar runs as the unit's user.
+    await file.chmod(0o644)
+    await file.writeFile(JSON.stringify([...stamps]))
+    return await pack()
+  } finally {
+    await file.close()
+    await rm(carried, { force: true })
+  }
+}
+
+/** Takes the baseline out of a restored sandbox. Without one, all of its files count as results. */
+export async function restoreBaseline({ path, work }: Sandbox): Promise<void> {
+  const carried = join(work, CARRIED_NAME)
+  const stats = lstatSync(carried, { throwIfNoEntry: false })
+  if (!stats?.isFile() || stats.size > CARRIED_BYTES_MAX) return
+  const stamps = (await loadJson<[string, Stamp][]>(carried)) ?? []
+  rmSync(carried)
+  storeJson(
+    join(path, BASELINE),
+    stamps.map(([name, stamp]) => [name, stamp.with(INODE_AT, 0)]),
+  )
+}
+
+export function stampOf({ stats: { size, mtimeMs, mode, ino }, target }: Found): Stamp {
+  return target === undefined ? [size, mtimeMs, mode, ino] : [size, mtimeMs, mode, ino, target]
+}
+
+export function isDirectory([, , mode]: Stamp): boolean {
+  return (mode & 0o170000) === 0o040000
+}
+
+export function storeJson(file: string, value: unknown): void {
+  writeFileAtomicSync(file, JSON.stringify(value), { sync: false })
+}
+
+export async function loadJson<Value>(file: string): Promise<Value | undefined> {
+  const text = await readIfPresent(file)
+  return text === undefined ? undefined : (JSON.parse(text) as Value)
+}
+
+async function readIfPresent(file: string): Promise<string | undefined> {
+  if (!existsSync(file)) return undefined
+  // A baseline goes away when its unit is sealed.
+  return readFile(file, 'utf8').catch((thrown: NodeJS.ErrnoException) => {
+    if (thrown.code === 'ENOENT') return undefined
+    throw thrown
+  })
+}
