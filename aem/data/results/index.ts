@@ -33,3 +33,4 @@ export {
 } from './listing.ts'
 export { PagedListing } from './paged-listing.ts'
 export { hasBuildFile, touchEdits } from './edits.ts'
+export { ResultEviction, type EvictionState } from './result-eviction.ts'

@@ -2,7 +2,7 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { holdsMergedElements, sizesBelow, UnitDirectory } from '../../execution/index.ts'
 import type { UnitId } from '../../protocol/index.ts'
-import type { EvictionState } from '../results/index.ts'
+import type { EvictionState } from '../../data/results/index.ts'
 
 /** The share of the limit above which caches are emptied, so that they do not crowd out jobs and files. */
 const CACHES_SHARE = 0.9

@@ -34,7 +34,7 @@ import {
 import { GuestWatch, SHORT_OF_MEMORY } from './guest-watch.ts'
 import { pauseMarks } from './pause-marks.ts'
 import type { ProcessLimits } from './process-limits.ts'
-import { ResultEviction, type EvictionState } from '../results/index.ts'
+import { ResultEviction, type EvictionState } from '../../data/results/index.ts'
 
 /** The shortest interval between measurements, and that for the disk while no unit runs. */
 const METER_MS = 1_000

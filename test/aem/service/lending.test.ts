@@ -12,7 +12,7 @@ import {
 } from '../../../aem/service/lending/disk-limit.ts'
 import { listMergedElements } from '../../../aem/execution/index.ts'
 import { findOveruse } from '../../../aem/service/lending/job-lending.ts'
-import { ResultEviction } from '../../../aem/service/results/result-eviction.ts'
+import { ResultEviction } from '../../../aem/data/results/result-eviction.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 
 function row(pid: number, parentId: number, ownMs: number, childrenMs = 0): ProcessRow {
