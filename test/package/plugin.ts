@@ -1,7 +1,7 @@
 // Runs a copy of the installed example plugin on three members' daemons. package.system.test.ts runs it.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -59,6 +59,23 @@ try {
   await assert.rejects(roost('ada', 'up', '--detach'), /failed to load \S+broken\.mjs[^]*the daemon is running/)
   assert.match(await roost('ada', 'status'), /broken\.mjs/)
   assert.deepEqual(JSON.parse(await roost('ada', 'tally', 'runs', '--json')), { name: 'runs', value: 7 })
+
+  // In a gradual rollout, the only machine that has the state is off when the others get the plugin.
+  mkdirSync(join(dir, 'late'))
+  for (const file of readdirSync(join(dir, 'tally')))
+    writeFileSync(join(dir, 'late', file), readFileSync(join(dir, 'tally', file), 'utf8').replaceAll('tally', 'late'))
+  const enable = async (name: string): Promise<void> => {
+    configure(name, { './tally': {}, './late': {} })
+    await roost(name, 'down')
+    await roost(name, 'up', '--detach')
+  }
+  await enable('ada')
+  assert.equal(await roost('ada', 'late', 'runs', '--add', '7'), '7')
+  await roost('ada', 'down')
+  for (const name of ['bob', 'cyd']) await enable(name)
+  await assert.rejects(roost('bob', 'late', 'runs', '--add', '1'), /no answer from ada.*GROUP_UNREACHABLE/)
+  await roost('ada', 'up', '--detach')
+  assert.equal(await roost('bob', 'late', 'runs', '--add', '1'), '8')
   console.log('passed')
 } finally {
   await Promise.allSettled(machines.map((name) => roost(name, 'down')))

@@ -74,6 +74,8 @@ class StateGroup {
   readonly #env: CallEnv<RegistryRequest, NameRecord>
   readonly #registry: Registry
   readonly #placement: ReplicaPlacement
+  /** The machines that have answered since the plugin started here, with or without the plugin. */
+  readonly #heard = new Set<PeerId>()
   #ensured: Promise<void> | undefined
 
   constructor(host: Host, kind: string) {
@@ -95,15 +97,15 @@ class StateGroup {
     )
     const canHost = (node: PeerId): Promise<boolean> => this.#call(node, { type: 'look' }).then(Boolean, () => false)
     this.#placement = new ReplicaPlacement(kind, host, probeCandidates({ runtime, groups, nodes, canHost }))
-    const cannotCreate = (_name: string, reason: string): RoostError =>
-      new RoostError('GROUP_UNREACHABLE', `cannot tell whether the grid already stores ${kind}: ${reason}`, {
-        hint: "run the plugin on most of the grid's machines, and start those that are down",
-      })
     this.#registry = new Registry({
-      kind: { name: kind, cannotCreate },
+      kind: { name: kind, cannotCreate: (_name, reason) => mayExist(kind, reason) },
       records: new NameRecords(join(host.dataDir, 'replicated', kind)),
       votersFor: () => registryVoters(host, kind),
-      ask: (node, _name, request) => this.#ask(node, request),
+      ask: async (node, _name, request) => {
+        const record = await this.#ask(node, request)
+        this.#heard.add(node)
+        return record
+      },
       chooseReplicas: () => this.#placement.choose(NAME, [host.self]),
       sleep: (delayMs) => this.#env.sleep(delayMs),
       runtime,
@@ -119,11 +121,12 @@ class StateGroup {
     return this.#ensured
   }
 
-  /** Replaces lost replicas whenever this node leads the group. */
+  /** Learns whether the group exists, and replaces lost replicas whenever this node leads it. */
   async maintain(client: Pick<GroupAsker<never, never, never>, 'change'>): Promise<never> {
     const { groups, log } = this.#host
     for (;;) {
       await this.#env.sleep(PLACEMENT_MS)
+      await this.#learnFromNewcomers()
       const group = groups.list().find(({ kind, name }) => kind === this.#kind && name === NAME)
       if (group?.role !== 'leader') continue
       await this.#placement.step(group, client).catch((thrown: unknown) => {
@@ -136,8 +139,35 @@ class StateGroup {
     const { groups, self } = this.#host
     if (this.#registry.look(NAME).type === 'exists') return
     const published = await groups.find(this.#kind, { timeoutMs: FIND_MS })
-    if (!published.includes(NAME)) await this.#registry.ensureGroup(NAME, self)
-    await this.#registry.answer(self, NAME, { type: 'confirm' }).catch(() => {})
+    if (!published.includes(NAME) && !(await this.#registry.survey(NAME)).exists) {
+      this.#requireAllHeard()
+      await this.#registry.ensureGroup(NAME, self)
+    }
+    await this.#confirm()
+  }
+
+  /**
+   * A machine without the plugin has no vote, so two majorities need not overlap while the plugin is being rolled out.
+   * A machine that has been silent ever since this one got the plugin may therefore have created the group alone.
+   */
+  #requireAllHeard(): void {
+    const names = this.#unheard().map((id) => this.#host.nodes.get(id)?.name ?? id)
+    if (names.length > 0) throw mayExist(this.#kind, `no answer from ${names.join(', ')} since the plugin started here`)
+  }
+
+  async #learnFromNewcomers(): Promise<void> {
+    if (this.#registry.look(NAME).type === 'exists') return
+    if (!this.#unheard().some((id) => this.#host.nodes.get(id)?.state === 'alive')) return
+    if ((await this.#registry.survey(NAME)).exists) await this.#confirm()
+  }
+
+  #unheard(): PeerId[] {
+    return registryVoters(this.#host, this.#kind).filter((id) => !this.#heard.has(id))
+  }
+
+  async #confirm(): Promise<void> {
+    // Without the record, the next start asks the grid again.
+    await this.#registry.answer(this.#host.self, NAME, { type: 'confirm' }).catch(() => {})
   }
 
   /**
@@ -165,4 +195,10 @@ class StateGroup {
       throw thrown
     }
   }
+}
+
+function mayExist(kind: string, reason: string): RoostError {
+  return new RoostError('GROUP_UNREACHABLE', `cannot tell whether the grid already stores ${kind}: ${reason}`, {
+    hint: "run the plugin on most of the grid's machines, and start or remove those that are down",
+  })
 }
