@@ -171,12 +171,16 @@ export class UnitRequests {
   async #gainsByLeaving(
     job: ControlledJob,
     node: PeerId,
-    { waitMs, workMs }: { readonly waitMs: number; readonly workMs: number },
+    { waitMs, workMs, isStarved }: { readonly waitMs: number; readonly workMs: number; readonly isStarved?: boolean },
   ): Promise<boolean> {
     const { view } = job
     if (view.checkpoints?.making?.sequel !== undefined) return true
     if (!view.description.service && preempted(view, { by: node, reason: '' })?.type === 'cancelling') return false
-    return (waitMs >= LONG_WAIT_MS && workMs < KEPT_WORK_MS_MIN) || canMove(this.#placer, job, waitMs)
+    if (waitMs >= LONG_WAIT_MS && workMs < KEPT_WORK_MS_MIN) return true
+    if (!(await canMove(this.#placer, job, waitMs))) return false
+    // A node that starves a unit still accepts jobs, and starting again there would only lose the work.
+    if (isStarved) this.#placer.avoid(job, node)
+    return true
   }
 
   /** Logs an event sent by one of the job's programs. */

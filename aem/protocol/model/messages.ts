@@ -240,7 +240,9 @@ const request = shape.union({
     reason,
     isRequeue: shape.optional(shape.boolean),
     /** Set if the unit may wait out a pause instead: the expected wait, and its run time. Older controllers ignore it. */
-    pause: shape.optional(shape.record({ waitMs: shape.integer(), workMs: shape.integer() })),
+    pause: shape.optional(
+      shape.record({ waitMs: shape.integer(), workMs: shape.integer(), isStarved: shape.optional(shape.boolean) }),
+    ),
   }),
   /** Asks the controller to renew leases. Replies `renewed`. The new leases count from when the request was sent. */
   renew: shape.record({ home: shape.peerId, units: shape.list(unitId, RENEWED_COUNT_MAX) }),

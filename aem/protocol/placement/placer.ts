@@ -292,6 +292,11 @@ export class Placer {
     return this.#finder.hasOtherNode(job, options)
   }
 
+  /** Keeps a job away from a node for a while. */
+  avoid(job: ControlledJob, node: PeerId): void {
+    this.#finder.avoid(job, node, {})
+  }
+
   /** Returns whether enough nodes have offered resources to the job. */
   hasOffers(job: ControlledJob): boolean {
     return this.#queues.offersTo(job).length > 0

@@ -44,7 +44,7 @@ export function askToPreempt(
   to: PeerId,
   unit: UnitRecord,
   reason: string,
-  pause?: { readonly waitMs: number; readonly workMs: number },
+  pause?: { readonly waitMs: number; readonly workMs: number; readonly isStarved?: boolean },
 ): Promise<JobReply> {
   return context.ask(to, {
     type: 'unit-preempt',

@@ -213,7 +213,7 @@ export class Reclaimer {
     const { runtime } = this.#context
     if (runtime.nowMs - (this.#offeredMs.get(unit) ?? -Infinity) < OFFER_AGAIN_MS) return
     const workMs = Math.max(0, Math.floor(sinceMs - (unit.lastChange?.atMs ?? steadyMs(runtime, startOf(unit)))))
-    const pause = { waitMs: Math.floor(waitMs), workMs }
+    const pause = { waitMs: Math.floor(waitMs), workMs, ...(!this.#ports.lending.pause && { isStarved: true }) }
     if (pause.waitMs <= (unit.order.checkpoint ? 0 : workMs)) return
     this.#offeredMs.set(unit, runtime.nowMs)
     const controller = this.#ports.controllerOf(unit.order.controller)

@@ -118,6 +118,16 @@ test('a starved unit keeps running, and moves only once another node is free', a
   expect(grid.view(id)).toMatchObject({ state: 'running', units: [{ node: origin }], retried: NO_RETRIES })
 })
 
+test.each([1, 2, 3, 4, 5, 6])('a starved unit does not start again on the same node (seed %i)', async (seed) => {
+  const { grid, origin, start, change, run } = await lendingGrid({ seed, hasExactSearch: true })
+  const id = await start()
+  grid.undrain(origin)
+  await run(60_000)
+  await change({ starvedMsOf: () => 70_000 })
+  await run(10_000)
+  expect(grid.view(id)).toMatchObject({ state: 'running', attempt: 2, units: [{ node: origin }] })
+})
+
 describe('a short pause', () => {
   test('suspends jobs at once, admits none, and resumes them in the same attempt', async () => {
     const { grid, start, pause, resume, active, run } = await lendingGrid()
