@@ -570,7 +570,10 @@ function removeEmpty(directory: string): void {
 }
 
 const SIGNAL_BY_NUMBER: ReadonlyMap<number, string> = new Map(
-  Object.entries(constants.signals).map(([name, number]) => [number, name.slice('SIG'.length)]),
+  // The first name of a number is the usual one: ABRT, not IOT.
+  Object.entries(constants.signals)
+    .reverse()
+    .map(([name, number]) => [number, name.slice('SIG'.length)]),
 )
 
 /**

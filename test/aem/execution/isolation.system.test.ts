@@ -39,6 +39,8 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
   test.each([
     ['exit 139', { kind: 'exited', code: 139 }],
     ['ulimit -c 0; kill -SEGV $$', { kind: 'signalled', signal: 'SEGV' }],
+    ['ulimit -c 0; kill -ABRT $$', { kind: 'signalled', signal: 'ABRT' }],
+    ['kill -IO $$', { kind: 'signalled', signal: 'IO' }],
     ['kill $$', { kind: 'signalled', signal: 'TERM' }],
   ] as const)('reports `%s` under a supervisor as without isolation', async (command, exit) => {
     expect((await see(command, { graceMs: 1_000 })).exit).toEqual(exit)
