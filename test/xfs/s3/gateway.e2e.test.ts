@@ -80,6 +80,37 @@ test('a long bucket name is listed in full, and never reaches a volume that hold
   expect(await ask(owner, 'GET', `/${taken}/a`)).toBe('NoSuchBucket')
 })
 
+test('a copy is no more open than its original, also if it is made in parts', async () => {
+  const modeOf = async (key: string): Promise<string> =>
+    (await machine.json('fs', 'stat', `home:/${key}`)).mode.toString(8)
+  const from = (key: string) => ({ headers: { 'x-amz-copy-source': `/home/${key}` } })
+  for (const key of ['closed', 'hidden/file']) await ask(owner, 'PUT', `/home/${key}`, { body: 'text' })
+  await machine.json('fs', 'chmod', '600', 'home:/closed')
+  await machine.json('fs', 'chmod', '700', 'home:/hidden')
+  for (const [source, copy, mode] of [
+    ['a', 'copies/open', '644'],
+    ['closed', 'copies/closed', '600'],
+    ['hidden/file', 'copies/hidden', '600'],
+    ['hidden/file', 'hidden/beside', '644'],
+  ] as const) {
+    expect(await ask(owner, 'PUT', `/home/${copy}`, from(source))).toContain('CopyObjectResult')
+    expect([copy, await modeOf(copy)]).toEqual([copy, mode])
+  }
+  const uploadId = await startUpload('/home/copies/parts')
+  await ask(owner, 'PUT', '/home/copies/parts', { ...from('closed'), query: { uploadId, partNumber: '1' } })
+  await ask(owner, 'POST', '/home/copies/parts', { query: { uploadId }, body: completionOf('text') })
+  expect(await modeOf('copies/parts')).toBe('600')
+})
+
+test('new contents do not get both the old size and the old time', async () => {
+  const timeAfter = async (body: string): Promise<unknown> => {
+    await ask(owner, 'PUT', '/home/edited', { body, headers: { 'x-amz-meta-mtime': '1000.5' } })
+    return (await machine.json('fs', 'stat', 'home:/edited')).modifiedMs
+  }
+  expect([await timeAfter('0.1'), await timeAfter('0.1')]).toEqual([1_000_500, 1_000_500])
+  expect(await timeAfter('0.5')).toBeGreaterThan(1_000_500)
+})
+
 test('ignores an unknown expectation', async () => {
   const request = 'GET / HTTP/1.1\r\nhost: a\r\nexpect: other\r\nconnection: close\r\n\r\n'
   expect(await sendRaw(loopbackOf(owner.endpoint), request)).toContain('<Code>AccessDenied')

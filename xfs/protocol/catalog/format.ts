@@ -24,6 +24,8 @@ export const MERGE_FORMAT = 6
 export const PARCEL_FORMAT = 6
 /** The format in which a default ACL's entries get no more rights on a new file than its owner asks for. */
 export const MASK_FORMAT = 6
+/** The format in which a new S3 key can have a mode, and new contents never get both the old size and the old time. */
+export const KEY_MODE_FORMAT = 6
 /** The format in which a volume can allow offline work. */
 const OFFLINE_FORMAT = 6
 /** The format in which files can be archived. */
@@ -62,6 +64,7 @@ export function formatOf(command: CatalogCommand): number {
   if (command.type === 'borrow' && command.renewal) return 5
   if ('isQuorumAuto' in command) return 4
   if (command.type === 'set-policy' && (command.where ?? command.bucket) !== undefined) return 4
+  if (command.type === 'put-key' && command.mode !== undefined) return KEY_MODE_FORMAT
   if (command.type === 'put-key' && command.note.parts !== undefined) return 4
   if (S3_COMMANDS.has(command.type) || command.type === 'remove-version' || 'ifEmpty' in command) return 3
   if (STORAGE_COMMANDS.has(command.type) || (command.type === 'write' && 'modifiedMs' in command)) return 3

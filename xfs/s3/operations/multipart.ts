@@ -3,6 +3,7 @@ import { compareKeys, PARTS_COUNT_MAX, type Part, type ReplyOf } from '../../pro
 import { algorithmNamed, Body, isCrc, parseInteger, S3Error, type Checksum } from '../wire/index.ts'
 import { Bucket } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
+import { restrictUpload } from './copy-mode.ts'
 import { checksumField, checksumHeaders, parseDetails, storedHeadersOf, type Details } from './details.ts'
 import { isoTime, keyEncoderOf, pageSizeOf } from './listing.ts'
 import { openCopySource, readForCopy } from './objects.ts'
@@ -43,7 +44,7 @@ export async function uploadPart(call: Call): Promise<Reply> {
   const bucket = await Bucket.open(call)
   const { plan } = (await readUpload(call, bucket, { after: PARTS_COUNT_MAX })).details
   const isCopy = call.headers.has('x-amz-copy-source')
-  const body = isCopy ? await copiedPart(call) : call.body
+  const body = isCopy ? await copiedPart(call, bucket) : call.body
   if (plan && (body.algorithm ?? plan.algorithm) !== plan.algorithm)
     throw new S3Error(
       'InvalidRequest',
@@ -155,8 +156,9 @@ function checksumPlanOf({ headers }: Call): Details['plan'] {
   return { algorithm, isFullObject }
 }
 
-async function copiedPart(call: Call): Promise<Body> {
-  const { file } = await openCopySource(call)
+async function copiedPart(call: Call, bucket: Bucket): Promise<Body> {
+  const { file, access } = await openCopySource(call, bucket)
+  if (access.mode !== undefined) restrictUpload(bucket, uploadOf(call).upload, access.mode)
   const header = call.headers.get('x-amz-copy-source-range')
   const range = header === undefined ? undefined : parseCopyRange(header, file.entry.sizeBytes)
   call.keepAlive()

@@ -6,16 +6,19 @@ import {
   type ByteRange,
   type HeaderOf,
 } from '../../../lib/http/index.ts'
-import { free, type AbortSignalLike } from '../../../overlay/index.ts'
+import { free, RoostError, type AbortSignalLike } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX, PARCELLED_BYTES_MAX, PARTS_COUNT_MAX, type OpenFile } from '../../protocol/index.ts'
 import { algorithmNamed, Body, parseCopySource, parseInteger, S3Error, type Checksum } from '../wire/index.ts'
 import { Bucket, preconditionFailed, type S3Object } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
+import { modeForCopy } from './copy-mode.ts'
 import { checksumField, checksumHeaders, modificationTimeOf, overridesOf, storedHeadersOf } from './details.ts'
 import { isoTime } from './listing.ts'
 
 /** The number of reads that prefetch at once. Further ones hold a single chunk, so slow clients cannot block others. */
 const PREFETCHING_COUNT_MAX = 8
+
+const COPY_TRIES_MAX = 10
 
 let prefetchingCount = 0
 
@@ -83,7 +86,7 @@ export async function getObjectTagging(call: Call): Promise<Reply> {
 }
 
 export async function putObject(call: Call): Promise<Reply> {
-  if (call.headers.has('x-amz-copy-source')) return copyObject(call)
+  if (call.headers.has('x-amz-copy-source')) return copyAnyVersion(call)
   const { key, body } = call
   const headers = storedHeadersOf(call.headers)
   const bucket = await Bucket.open(call)
@@ -104,6 +107,18 @@ export async function putObject(call: Call): Promise<Reply> {
   return { headers: { etag: `"${body.md5}"`, ...checksumHeaders(body.checksum) } }
 }
 
+/** Copies an object, and starts again if another version replaces it meanwhile. */
+async function copyAnyVersion(call: Call): Promise<Reply> {
+  for (let count = 1; ; count++)
+    try {
+      return await copyObject(call)
+    } catch (thrown) {
+      const isReplaced = thrown instanceof RoostError && thrown.code === 'ESTALE'
+      const isConditional = call.headers.has('if-match') || call.headers.has('if-none-match')
+      if (!isReplaced || isConditional || count === COPY_TRIES_MAX) throw thrown
+    }
+}
+
 /** Copies an object. Within a bucket it shares the source's chunks, unless it needs another kind of checksum. */
 async function copyObject(call: Call): Promise<Reply> {
   const { key } = call
@@ -111,7 +126,7 @@ async function copyObject(call: Call): Promise<Reply> {
   if (directive !== 'COPY' && directive !== 'REPLACE')
     throw new S3Error('InvalidArgument', 'x-amz-metadata-directive must be COPY or REPLACE')
   const bucket = await Bucket.open(call)
-  const original = await openCopySource(call)
+  const original = await openCopySource(call, bucket)
   const { version, sizeBytes } = original.file.entry
   const headers = directive === 'COPY' ? original.details.headers : storedHeadersOf(call.headers)
   const named = call.headers.get('x-amz-checksum-algorithm')
@@ -143,7 +158,13 @@ async function copyObject(call: Call): Promise<Reply> {
     { headers, checksum },
     contents.source.type === 'copy' ? original.parts() : undefined,
   )
-  const entry = await bucket.put({ note, ...contents, ...condition, ...modificationTimeOf(headers) })
+  const entry = await bucket.put({
+    note,
+    ...original.access,
+    ...contents,
+    ...condition,
+    ...modificationTimeOf(headers),
+  })
   return {
     xml: ['CopyObjectResult', { ETag: etag, LastModified: isoTime(entry.changedMs), ...checksumField(checksum) }],
   }
@@ -152,12 +173,15 @@ async function copyObject(call: Call): Promise<Reply> {
 /** Opens the object that a request copies, and checks the preconditions on it. */
 export async function openCopySource(
   call: Call,
-): Promise<S3Object & { readonly bucket: string; readonly key: string }> {
+  destination: Bucket,
+): Promise<S3Object & { readonly bucket: string; readonly key: string; readonly access: { mode?: number } }> {
   const source = parseCopySource(call.headers.get('x-amz-copy-source') ?? '')
-  const object = await (await Bucket.open(call, source.bucket)).get(source.key)
+  const bucket = await Bucket.open(call, source.bucket)
+  const object = await bucket.get(source.key)
   const failed = failedPrecondition((name) => call.headers.get(`x-amz-copy-source-${name}`), object, 'read')
   if (failed) throw preconditionFailed(`x-amz-copy-source-${failed}`)
-  return { ...object, ...source }
+  const from = { bucket, key: source.key, entry: object.file.entry }
+  return { ...object, ...source, access: await modeForCopy(from, { bucket: destination, key: call.key }) }
 }
 
 /** Streams a file or a range of it. Each buffer is valid until the next is requested. */

@@ -66,6 +66,8 @@ export function bucketCommands<Data extends object>(data: Shape<Data>) {
         parts: shape.record({ version: number, chosen: shape.bytes(PARTS_COUNT_MAX / 8 + 1) }),
       }),
       note: noteShape,
+      /** The mode of a new file, if not 644. It needs format 6. */
+      mode: shape.optional(shape.integer(0, 0o777)),
       modifiedMs: optionalNumber,
       ifVersion: optionalNumber,
       upload: optionalNumber,

@@ -1,7 +1,7 @@
 import type { ApplyContext, PeerId } from '../../../../overlay/index.ts'
 import { inherited, STICKY } from '../access.ts'
 import { isKeyPath } from '../bucket/index.ts'
-import { CATALOG_FORMAT } from '../format.ts'
+import { CATALOG_FORMAT, formatInUse, KEY_MODE_FORMAT } from '../format.ts'
 import type { CatalogReply } from '../messages.ts'
 import { wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
@@ -46,6 +46,7 @@ export function putKey(
   // Nothing can fail from here on.
   if (upload !== undefined) dropMultipart(state, upload)
   let { directory, inode } = target
+  const isUnnoticeable = inode !== undefined && looksUnchanged(state, state.tree.inode(inode), command)
   const replaced = inode !== undefined && target.isShared ? state.tree.inode(inode) : undefined
   if (inode !== undefined && target.isShared) {
     unlink(state, { ...target, inode }, { atMs, groupMs }, 'overwritten')
@@ -54,7 +55,8 @@ export function putKey(
   for (const name of target.missing)
     directory = createInode(state, directory, name, { ...DIRECTORY, owner: by, isImplicit: true }, atMs)
   if (isDirectory && inode !== undefined) state.changes.recordInode('metadata', inode, atMs)
-  inode ??= createInode(state, directory, target.name, { ...(isDirectory ? DIRECTORY : FILE), owner: by }, atMs)
+  const made = isDirectory ? DIRECTORY : { ...FILE, mode: command.mode ?? FILE.mode }
+  inode ??= createInode(state, directory, target.name, { ...made, owner: by }, atMs)
   if (replaced?.type === 'file') keepAccess(state.tree, inode, replaced)
   if (!isDirectory)
     setContents(
@@ -63,7 +65,20 @@ export function putKey(
       { sizeBytes, map: sizeBytes > 0 ? map : undefined, version: index },
       { by, atMs, groupMs },
     )
-  return annotate(state, inode, command)
+  return annotate(state, inode, isUnnoticeable ? { ...command, modifiedMs: atMs } : command)
+}
+
+/**
+ * Reports whether other contents would get a file's size and time, so that `sync` and rsync would skip them. That
+ * happens if a client edits an object and sends its metadata back.
+ */
+function looksUnchanged(
+  state: CatalogState,
+  old: Inode,
+  { sizeBytes, modifiedMs, note }: CommandOf<'put-key'>,
+): boolean {
+  if (formatInUse(state.volume) < KEY_MODE_FORMAT || sizeBytes === 0) return false
+  return old.sizeBytes === sizeBytes && old.modifiedMs === modifiedMs && old.note?.tag !== note.tag
 }
 
 /** Refuses to delete through a link. The leader does so alone, because replicas before 0.4 follow the link. */
