@@ -73,6 +73,7 @@ export const THRESHOLDS: readonly Threshold[] = [
   ['xfs/protocol/objects.ts SMALL_OBJECT_BYTES_MAX', 'each', 'volume', 'mount', 's3'],
   ['xfs/protocol/parcel.ts PARCELLED_BYTES_MAX', 'each', 'volume'],
   ['xfs/commands/trees/room.ts UNCHECKED_BYTES_MAX', 'total', 'volume'],
+  ['xfs/commands/trees/room.ts UNCHECKED_COUNT_MAX', 'count', 'volume'],
   ['xfs/protocol/parcel.ts PARCELLED_COUNT_MAX', 'count', 'volume'],
   ['xfs/store/object-hash.ts CRC_BYTES_MIN', 'each', 'volume', 'mount', 's3'],
   ['xfs/protocol/data/file-writer.ts CHAINED_BYTES_MIN', 'each', 'volume', 'mount', 's3'],

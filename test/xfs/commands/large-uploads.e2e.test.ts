@@ -43,6 +43,13 @@ test('an upload that cannot fit is refused before it starts', async () => {
   for (const volume of ['open', 'small']) expect(await fs('ls', `${volume}:/`)).toEqual({ entries: [] })
 })
 
+test('small files that cannot fit are refused after the first few', async () => {
+  await fs('mk', 'tiny', '--quota', '500KiB')
+  sh('mkdir crumbs; head -c 1000000 /dev/urandom | split -a3 -b1000 - crumbs/')
+  await expect(fs('sync', 'crumbs/', 'tiny:/')).rejects.toThrow(/EDQUOT.*the upload adds at least/)
+  expect((await fs('ls', 'tiny:/')).entries.length).toBeLessThanOrEqual(50)
+})
+
 test('only what an upload really adds has to fit', async () => {
   await fs('mk', 'some')
   sh('truncate -s 100M big/sparse')

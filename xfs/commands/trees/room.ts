@@ -12,8 +12,9 @@ import { OBJECT_BYTES_MAX } from '../../protocol/index.ts'
 import type { Writable } from '../../service/index.ts'
 import type { VolumeTree } from './volume-tree.ts'
 
-/** An upload is added up once it has more than this to send, so that a small change costs no second scan. */
+/** An upload is added up once it has more bytes or files than this to send, so that a small change costs no second scan. */
 const UNCHECKED_BYTES_MAX = 8 * 1_048_576
+const UNCHECKED_COUNT_MAX = 50
 
 const SILENT: CopyRules['tally'] = { file() {}, skip() {}, warn() {} }
 
@@ -24,7 +25,7 @@ export function withRoomCheck(
   rules: Pick<CopyRules, 'replaces' | 'isExcluded'>,
   tops: () => Promise<readonly Placement[]>,
 ): FileCopier {
-  let uncheckedBytes = 0
+  let [uncheckedBytes, filesCount] = [0, 0]
   let checking: Promise<void> | undefined
   const check = async (): Promise<void> => {
     const { sizeBytes, dataBytes } = await measure(copier, rules, tops)
@@ -34,7 +35,9 @@ export function withRoomCheck(
   return {
     ...copier,
     async copy(source, path, mode) {
-      if (!checking && uncheckedBytes + source.sizeBytes <= UNCHECKED_BYTES_MAX) uncheckedBytes += source.sizeBytes
+      filesCount++
+      const isLittle = filesCount <= UNCHECKED_COUNT_MAX && uncheckedBytes + source.sizeBytes <= UNCHECKED_BYTES_MAX
+      if (!checking && isLittle) uncheckedBytes += source.sizeBytes
       else await (checking ??= check())
       return copier.copy(source, path, mode)
     },
