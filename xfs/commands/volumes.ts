@@ -49,6 +49,11 @@ export async function makeVolume(context: CommandContext, name: string, options:
     )
   if (copiesCount === 1)
     context.output.progress('warning: with only one copy, losing a node loses the files stored on it', 'warning')
+  if (volume.isNameUnchecked)
+    context.output.progress(
+      `warning: no other machine is reachable; if one has a volume named ${name} too, the two will clash. Unless the name is surely new, remove this one with \`roost fs rm-volume ${name}\` and choose another`,
+      'warning',
+    )
   if (volume.suggestsOffline)
     context.output.progress(
       `no machine is always on; to use the volume while the others are off, run \`roost fs policy ${name} --offline\``,

@@ -11,6 +11,7 @@ import { routes as history, type historyRoutes } from './history-routes.ts'
 import { routes as lock, type lockRoutes } from './lock-routes.ts'
 import { routes as merge } from './merge-routes.ts'
 import { routes as mount } from './mount-routes.ts'
+import { routes as nameClaim } from './name-claims.ts'
 import { routes as name, type nameRoutes } from './name-routes.ts'
 import { routes as offline, type offlineRoutes } from './offline-routes.ts'
 import { READ_AUDIT } from './openapi.ts'
@@ -52,6 +53,7 @@ const groups = [
   maintenance,
   merge,
   name,
+  nameClaim,
   offline,
   volume,
   s3,

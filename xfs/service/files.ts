@@ -4,6 +4,7 @@ import {
   BLOCK_BYTES,
   HISTORY_FORMAT,
   lacksServer,
+  reachesNoOther,
   majorityOf,
   OBJECT_BYTES_MAX,
   SMALL_OBJECT_BYTES_MAX,
@@ -82,7 +83,8 @@ export class Files {
     }
     const report = toVolumeReport(name, await this.#dependencies.volumes.make(name, member, policy))
     const suggestsOffline = rest.allowsOffline === undefined && lacksServer(this.#dependencies.host)
-    return { ...report, ...(suggestsOffline && { suggestsOffline }) }
+    const isNameUnchecked = reachesNoOther(this.#dependencies.host)
+    return { ...report, ...(suggestsOffline && { suggestsOffline }), ...(isNameUnchecked && { isNameUnchecked }) }
   }
 
   async volumes(options?: { readonly isStale: boolean }): Promise<VolumeList> {

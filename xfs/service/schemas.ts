@@ -80,6 +80,10 @@ export const volumeSchema = z
     ...tuningFields,
     schedule: scheduleSchema.optional(),
     isOffline: z.boolean().optional().openapi({ description: 'Whether this node uses the volume offline.' }),
+    isNameUnchecked: z
+      .boolean()
+      .optional()
+      .describe('Set on creation if no other machine could be asked whether the name is in use'),
     suggestsOffline: z
       .boolean()
       .optional()

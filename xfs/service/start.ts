@@ -52,6 +52,7 @@ import { Locking } from './locking.ts'
 import { Members } from './members.ts'
 import { mergeRoutes } from './merge-routes.ts'
 import { grantedMounts, serveMounts } from './mount-routes.ts'
+import { NameClaims } from './name-claims.ts'
 import { nameRoutes } from './name-routes.ts'
 import { checkOfflineWork, offlineRoutes, offlineWarnings } from './offline-routes.ts'
 import { Parts } from './parts.ts'
@@ -80,7 +81,12 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   requireValidRepairRate(pluginHost.config)
   const configured = readArchives(pluginHost)
   const stopping = new AbortController()
-  const host = { ...dataHost(pluginHost, stopping.signal), createCatalogElsewhere: catalogCreatorOf(pluginHost) }
+  const claims = new NameClaims(pluginHost)
+  const host = {
+    ...dataHost(pluginHost, stopping.signal),
+    createCatalogElsewhere: catalogCreatorOf(pluginHost),
+    claimName: (name: string) => claims.claim(name),
+  }
   pluginHost.policy.declare(FILES_POLICY_SCHEMA)
   const volumes: Volumes = new Volumes(host, () => transport.objects)
   const pollingHost = { ...host, sleep: (delayMs: number) => host.sleep(alignToTick(delayMs)) }
@@ -218,6 +224,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         mounts.app,
         offlineRoutes(offline),
         catalogRoutes(volumes, members),
+        claims.routes(),
         groupRoutes({ host, volumes, members }),
       ],
       transport.routes,

@@ -35,6 +35,14 @@ afterAll(async () => {
 const at = (number: number, run: (context: CommandContext) => Promise<void>): Promise<any> => grid.command(number, run)
 const textOf = async (name: string): Promise<string> => (await one(url(name))).text()
 
+test('of two daemons that create a volume at once, only one succeeds', async () => {
+  for (const name of ['race-1', 'race-2', 'race-3']) {
+    const outcomes = await Promise.allSettled([1, 2].map((on) => at(on, (context) => makeVolume(context, name, {}))))
+    const refusals = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? [outcome.reason.message] : []))
+    expect(refusals).toEqual([expect.stringContaining('already exists')])
+  }
+})
+
 test('overwrites ranges across chunk boundaries and past the end of the file', async () => {
   const whole = randomBytes(3 * MIB)
   const part = randomBytes(2 * MIB)

@@ -97,6 +97,12 @@ export function lacksServer({ nodes }: NodesHost): boolean {
   return all.length > 1 && !all.some((node) => availabilityOf(node)?.kind === 'always')
 }
 
+/** Reports whether the grid has other machines, and all of them are down. */
+export function reachesNoOther({ nodes }: NodesHost): boolean {
+  const all = nodes.list()
+  return all.length > 1 && all.filter((node) => !isDown(node)).length <= 1
+}
+
 const NAMED_COUNT_MAX = 8
 
 /** Formats node names as in `m2, m3 are down`. Long lists are cut short. */

@@ -17,6 +17,8 @@ export interface DataHost {
   readonly policy: Pick<Policy, 'authorize'>
   /** Set on a client, which hosts no catalogs. `statement` is the member's encoded request. */
   readonly createCatalogElsewhere?: ((name: string, statement: string) => Promise<void>) | undefined
+  /** Returns false if another node is creating a volume of this name. */
+  readonly claimName?: ((name: string) => Promise<boolean>) | undefined
   readonly quotas?: Quotas | undefined
   /** Resolves after the delay. Rejects with `CANCELLED` when the node stops. */
   sleep(delayMs: number): Promise<void>

@@ -43,6 +43,8 @@ const TRASH_MS = 24 * 3_600_000
 const JOIN_MS_MAX = 10_000
 /** The interval between attempts to create a volume while the catalog of its predecessor is being dissolved. */
 const RECREATE_MS = 500
+/** Longer than a claim on a name lasts. */
+const CLAIM_WAIT_MS = 45_000
 /** The maximum number of cached volume clients. The oldest is evicted first. */
 const KNOWN_COUNT_MAX = 1_000
 
@@ -320,6 +322,7 @@ export class Volumes {
   /** Creates the replica group for a catalog. Reuses a group that a crash has left without a volume. */
   async createCatalog(name: string): Promise<void> {
     const { groups } = this.#host
+    await this.#waitForClaim(name)
     try {
       await groups.create(VOLUMES_KIND, name, { members: await this.placement.choose(name, [this.#host.self]) })
     } catch (thrown) {
@@ -338,6 +341,17 @@ export class Volumes {
       if (isMade) throw new RoostError('EEXIST', `volume ${name} already exists`, { cause: thrown })
     }
     await waitForReplicas(this.#host, { kind: VOLUMES_KIND, name }, JOIN_MS_MAX)
+  }
+
+  /** Waits while another node has claimed a name, until that node's catalog is in the directory. */
+  async #waitForClaim(name: string): Promise<void> {
+    const { claimName, groups, runtime, sleep } = this.#host
+    const untilMs = runtime.nowMs + CLAIM_WAIT_MS
+    while (claimName && !(await claimName(name))) {
+      if ((await groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS })).includes(name)) return
+      if (runtime.nowMs > untilMs) throw new RoostError('EEXIST', `another machine is creating volume ${name}`)
+      await sleep(RECREATE_MS)
+    }
   }
 }
 
