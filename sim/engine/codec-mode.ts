@@ -61,10 +61,10 @@ function refuseBeyond(bytesCount: number, bytesMax: number): void {
     })
 }
 
-/** Freezes a value recursively, except for typed arrays, which cannot be frozen. */
+/** Freezes a value recursively, except for typed arrays and the keys of maps, which cannot be frozen. */
 function deepFreeze(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || Object.isFrozen(value)) return value
   Object.freeze(value)
-  for (const field of Object.values(value)) deepFreeze(field)
+  for (const field of value instanceof Map ? value.values() : Object.values(value)) deepFreeze(field)
   return value
 }

@@ -68,6 +68,7 @@ function absorbValue(value: unknown, depth: number): void {
     absorb(TAG_TEXT)
     absorbText(value)
   } else if (typeof value === 'number') absorbNumber(value)
+  else if (typeof value === 'bigint') absorbNumber(Number(value))
   else if (value === undefined || value === null || typeof value === 'boolean')
     absorb(value === undefined ? 0xf7 : value === null ? 0xf6 : value ? 0xf5 : 0xf4)
   else if (depth === DEPTH_MAX || typeof value !== 'object') throw new TypeError('not a plain value')

@@ -1,4 +1,5 @@
 import type { BatchMember, PeerId, Protocol } from '../../overlay/env/index.ts'
+import { RoostError } from '../../overlay/error/index.ts'
 import { Channel } from './channel.ts'
 import { Clock, delayTicks, TICKS_PER_MS } from './clock.ts'
 import type { RpcDispatcher } from './rpc.ts'
@@ -76,6 +77,8 @@ export class Kernel {
   usesRpc = false
   /** Observes every payload that is sent. */
   tap: ((wireId: string, payload: unknown, from: number, to: number) => void) | undefined
+  /** The first mistake in the use of an env. It ends the run even if the protocol catches the error. */
+  misuse: unknown
   readonly #channelOf = new Map<string, Channel>()
   /** The sender of the message being handled, or empty between messages. */
   #senderId: PeerId = ''
@@ -155,9 +158,23 @@ export class Kernel {
 
   /** Adds a payload to a channel's traffic: the value itself in `plain` mode, otherwise a packet. */
   measure({ meter, wireId }: Channel, payload: unknown, from: number, to: number): void {
-    this.tap?.(wireId, payload, from, to)
-    if (this.codecMode === undefined) meter.sample(payload)
-    else meter.count((payload as Packet).bytesCount)
+    try {
+      this.tap?.(wireId, payload, from, to)
+      if (this.codecMode === undefined) meter.sample(payload)
+      else meter.count((payload as Packet).bytesCount)
+    } catch (thrown) {
+      this.#noteMisuse(thrown)
+    }
+  }
+
+  /** Packs a value in the codec mode, which must be set. A value that cannot be encoded ends the run. */
+  pack(value: unknown, bytesMax: number): Packet {
+    try {
+      return this.codecMode!.pack(value, bytesMax)
+    } catch (thrown) {
+      if (!(thrown instanceof RoostError && thrown.code === 'MESSAGE_TOO_LARGE')) this.#noteMisuse(thrown)
+      throw thrown
+    }
   }
 
   /**
@@ -226,6 +243,11 @@ export class Kernel {
 
   noteFault(node: NodeState, what: number): void {
     this.trace.note(this.clock.nowTicks, KIND.fault, node.index, node.index, what)
+  }
+
+  #noteMisuse(error: unknown): void {
+    this.misuse ??= error
+    this.unsettled = true
   }
 
   /** Starts a node in the channel's one batch if its protocol is batched and the mode is `plain`. Returns whether it did. */

@@ -5,7 +5,7 @@ import { RngStream } from './rng.ts'
 import type { Channel } from './channel.ts'
 import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
-import type { Packet, CodecMode } from './codec-mode.ts'
+import type { Packet } from './codec-mode.ts'
 import * as layout from './queue/rows.ts'
 import { packHashes, PACKING_NODES_MIN } from './memory/hash-packing.ts'
 
@@ -77,8 +77,7 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
     const target = kernel.indexOf(to)
     assert(target !== this.#index, 'a node sends to itself')
     if (!this.isAlive) return
-    const { codecMode } = kernel
-    const payload = codecMode === undefined ? message : this.#pack(codecMode, message)
+    const payload = kernel.codecMode === undefined ? message : this.#pack(message)
     if (payload === TOO_LARGE) {
       kernel.counts.refused++
       return
@@ -104,9 +103,9 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
     if (this.hasListener && this.isAlive) this.#kernel.emit(this, event)
   }
 
-  #pack(codecMode: CodecMode, message: unknown): Packet | typeof TOO_LARGE {
+  #pack(message: unknown): Packet | typeof TOO_LARGE {
     try {
-      return codecMode.pack(message, this.wire.messageBytesMax)
+      return this.#kernel.pack(message, this.wire.messageBytesMax)
     } catch (thrown) {
       if (thrown instanceof RoostError && thrown.code === 'MESSAGE_TOO_LARGE') return TOO_LARGE
       throw thrown

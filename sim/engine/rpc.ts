@@ -137,7 +137,7 @@ class Call extends PendingPromise {
     let packet = request
     if (kernel.codecMode !== undefined)
       try {
-        packet = kernel.codecMode.pack(request, wire.messageBytesMax)
+        packet = kernel.pack(request, wire.messageBytesMax)
       } catch (thrown) {
         this.fail(asRoostError(thrown))
         return
@@ -303,7 +303,7 @@ export class RpcDispatcher {
     const { codecMode } = this.#kernel
     if (codecMode === undefined) return { reply }
     try {
-      return { reply: codecMode.pack(reply, env.wire.messageBytesMax) }
+      return { reply: this.#kernel.pack(reply, env.wire.messageBytesMax) }
     } catch (thrown) {
       // The request has taken effect; only its answer is too large.
       const { code, message, data } = asRoostError(thrown)

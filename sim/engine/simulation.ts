@@ -296,6 +296,7 @@ export class Simulation {
       for (let count = 0; ; count++) {
         await (count % SETTLES_PER_TURN === 0 ? nextTurn() : settle())
         kernel.unsettled = false
+        if (kernel.misuse !== undefined) throw kernel.misuse
         if (done?.()) return true
         const pace = kernel.run(untilTicks, watch)
         if (pace === 'watched') return true

@@ -1,6 +1,6 @@
 /**
- * Returns the size of a plain value in deterministic CBOR (RFC 8949, section 4.2.1) without encoding it. Fields that
- * are `undefined` are omitted.
+ * Returns the size of a value in deterministic CBOR (RFC 8949, section 4.2.1) without encoding it. Fields that are
+ * `undefined` are omitted. Throws a `TypeError` for a value that the daemon's codec cannot encode.
  */
 export function plainBytes(value: unknown): number {
   switch (typeof value) {
@@ -8,6 +8,8 @@ export function plainBytes(value: unknown): number {
       return textBytes(value)
     case 'number':
       return numberBytes(value)
+    case 'bigint':
+      return bigintBytes(value)
     case 'boolean':
     case 'undefined':
       return 1
@@ -18,7 +20,7 @@ export function plainBytes(value: unknown): number {
           ? descriptorBytes(value)
           : objectBytes(value)
     default:
-      throw new TypeError(`a ${typeof value} is not a plain value`)
+      throw unsendable(`a ${typeof value}`)
   }
 }
 
@@ -38,6 +40,16 @@ function objectBytes(value: object): number {
     for (const item of value) total += plainBytes(item)
     return headBytes(value.length) + total
   }
+  if (value.constructor !== Object) {
+    if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return headBytes(value.byteLength) + value.byteLength
+    if (value instanceof Map) {
+      for (const [key, item] of value) total += plainBytes(key) + plainBytes(item)
+      return headBytes(value.size) + total
+    }
+    // Built-in objects, such as sets and dates, keep their content outside their fields.
+    const kind = Object.prototype.toString.call(value).slice('[object '.length, -1)
+    if (kind !== 'Object') throw unsendable(`an object of type ${kind}`)
+  }
   let fieldCount = 0
   for (const [key, field] of Object.entries(value)) {
     if (field === undefined) continue
@@ -45,6 +57,16 @@ function objectBytes(value: object): number {
     fieldCount++
   }
   return headBytes(fieldCount) + total
+}
+
+function unsendable(what: string): TypeError {
+  return new TypeError(`a message contains ${what}, which cannot be sent; use arrays, objects, strings and numbers`)
+}
+
+function bigintBytes(value: bigint): number {
+  const argument = value < 0n ? -1n - value : value
+  if (argument >= 2n ** 64n) throw unsendable('an integer of more than 64 bits')
+  return headBytes(Number(argument))
 }
 
 function textBytes(text: string): number {

@@ -31,6 +31,28 @@ describe('plain values in the simulator', () => {
     )
   })
 
+  test.each<[string, unknown]>([
+    ['a map', new Map(Array.from({ length: 500 }, (_, at) => [`node-${at}`, { at }]))],
+    ['a map with other keys and a gap', new Map([[300, undefined]])],
+    ['floats', new Float64Array(100)],
+    ['part of a buffer', new Int32Array(100).subarray(10, 20)],
+    ['a buffer', new ArrayBuffer(300)],
+    ['a view', new DataView(new ArrayBuffer(300), 7)],
+    ['big integers', [5n, -25n, 2n ** 32n - 1n, 2n ** 64n - 1n, -(2n ** 64n)]],
+    ['an instance', Object.assign(Object.create({ inherited: 1 }), { own: 2 })],
+    ['an object without a prototype', Object.assign(Object.create(null), { own: 2 })],
+  ])('count %s as the codec does', (_, value) => {
+    expect(plainBytes({ value })).toBe(encode({ value } as Plain).length)
+  })
+
+  test.each<unknown>([new Set([1]), new Date(0), /a/, new Error('a'), new WeakMap(), Symbol('a'), () => 1, 2n ** 64n])(
+    'exclude %s, as the codec does',
+    (value) => {
+      expect(() => encode({ value } as Plain)).toThrow(/CBOR|BigInt/)
+      expect(() => plainBytes({ value })).toThrow('cannot be sent')
+    },
+  )
+
   test('have equal hashes exactly if their encodings are equal', () => {
     const crypto = new SimulatedCrypto('anybody', 1)
     fc.assert(
