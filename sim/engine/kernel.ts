@@ -1,7 +1,7 @@
 import type { BatchMember, PeerId, Protocol } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 import { Channel } from './channel.ts'
-import { Clock, delayTicks, TICKS_PER_MS } from './clock.ts'
+import { Clock, delayError, delayTicks, isDelay, TICKS_PER_MS } from './clock.ts'
 import type { RpcDispatcher } from './rpc.ts'
 import { BatchRunner } from './batch/batch-runner.ts'
 import { digestWord } from './digest.ts'
@@ -18,6 +18,12 @@ import { unpackHashes } from './memory/hash-packing.ts'
 import { Trace, typeWord } from './trace.ts'
 
 const { KIND } = layout
+
+/**
+ * A run fails once a timer without a delay has been set in this many consecutive ticks. Such a loop takes a million
+ * events per node for each simulated second. The limit is far longer than any chain of deferred work.
+ */
+const SPIN_TICKS_MAX = 100 * TICKS_PER_MS
 
 /** The running totals of a simulation. */
 export interface Counts {
@@ -88,6 +94,9 @@ export class Kernel {
   #outboxCount = 0
   #inHandler = false
   #flushing = false
+  /** The first and last of the consecutive ticks in which a timer without a delay was set. */
+  #spinFromTicks = 0
+  #spinUntilTicks = 0
 
   constructor(options: {
     readonly seed: number
@@ -126,8 +135,17 @@ export class Kernel {
     return channel
   }
 
+  /** Returns whether a delay is valid. If not, the run ends with an error that names `what`. */
+  checkDelay(what: string, ms: number): boolean {
+    if (isDelay(ms)) return true
+    this.#noteMisuse(delayError(what, ms))
+    return false
+  }
+
   /** Schedules a local event, such as a timer. */
   schedule(kind: number, index: number, afterMs: number, channel: number, payload: unknown): void {
+    if (!this.checkDelay('a delay', afterMs)) return
+    if (afterMs <= 0) this.#checkSpin(afterMs)
     const atTicks = this.clock.nowTicks + delayTicks(afterMs)
     this.queue.add(atTicks, kind, index, Math.abs(this.incarnations.at(index)), index, channel, payload)
   }
@@ -243,6 +261,14 @@ export class Kernel {
 
   noteFault(node: NodeState, what: number): void {
     this.trace.note(this.clock.nowTicks, KIND.fault, node.index, node.index, what)
+  }
+
+  #checkSpin(afterMs: number): void {
+    const { nowTicks } = this.clock
+    if (nowTicks > this.#spinUntilTicks + 1) this.#spinFromTicks = nowTicks
+    this.#spinUntilTicks = nowTicks
+    if (nowTicks - this.#spinFromTicks >= SPIN_TICKS_MAX)
+      this.#noteMisuse(new RangeError(`a timer repeats endlessly with a delay of ${afterMs} ms; use a positive delay`))
   }
 
   #noteMisuse(error: unknown): void {

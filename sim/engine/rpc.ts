@@ -132,6 +132,7 @@ class Call extends PendingPromise {
   }
 
   set(kernel: Kernel, to: PeerId, request: unknown, { timeoutMs, excludesHandshake }: CallOptions): void {
+    if (!kernel.checkDelay("a call's timeoutMs", timeoutMs)) return
     const { node, wire } = this.env
     const channel = kernel.channelOf(wire.id).number
     let packet = request

@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import type { PeerId, Rng } from '../../overlay/env/index.ts'
 import { asRoostError, RoostError } from '../../overlay/error/index.ts'
 import { rngFor } from './rng.ts'
-import { TICKS_PER_MS } from './clock.ts'
+import { delayError, isDelay, TICKS_PER_MS } from './clock.ts'
 import { RpcDispatcher } from './rpc.ts'
 import { PauseBuffer, type PausedNetwork } from './pause-buffer.ts'
 import { Invariants, type Broken, type Check } from './invariants.ts'
@@ -260,12 +260,12 @@ export class Simulation {
 
   /** Advances virtual time by `ms`. */
   async run(ms: number): Promise<void> {
-    await this.#runUntil(this.#kernel.clock.nowTicks + Math.ceil(ms * TICKS_PER_MS), undefined)
+    await this.#runUntil(this.#ticksAfter(ms), undefined)
   }
 
   /** Runs until `done` holds, checking after every event. Returns false if `boundMs` passes first. */
   async until(done: () => boolean, boundMs: number): Promise<boolean> {
-    return await this.#runUntil(this.#kernel.clock.nowTicks + Math.ceil(boundMs * TICKS_PER_MS), done)
+    return await this.#runUntil(this.#ticksAfter(boundMs), done)
   }
 
   /**
@@ -284,6 +284,11 @@ export class Simulation {
     if (outcome === undefined) throw new RoostError('TIMEOUT', `the task did not finish within ${boundMs} ms`)
     if ('thrown' in outcome) throw outcome.thrown
     return outcome.value
+  }
+
+  #ticksAfter(ms: number): number {
+    if (!isDelay(ms)) throw delayError('the time to run', ms)
+    return this.#kernel.clock.nowTicks + Math.ceil(ms * TICKS_PER_MS)
   }
 
   async #runUntil(untilTicks: number, done: (() => boolean) | undefined): Promise<boolean> {

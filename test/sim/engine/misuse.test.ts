@@ -42,3 +42,23 @@ describe.each(['plain', 'strict', { encode, decode }] as const)('a set fails the
     await expect(run(use, mode)).rejects.toThrow(/type:? Set/)
   })
 })
+
+describe.each([undefined, Number.NaN, null, '5s', {}] as number[])('a delay of %s fails', (ms) => {
+  test.each<[string, (parts: Parts) => unknown]>([
+    ['a timer', ({ env }) => env.wakeAfter(ms, 'once')],
+    ['a sleep', ({ rpc }) => rpc.sleep(ms)],
+    ['a call', ({ rpc, peer }) => rpc.call(peer, {}, { timeoutMs: ms })],
+    ['an action', ({ simulation }) => simulation.act(ms, () => {})],
+  ])('%s', async (_, use) => {
+    await expect(run(use)).rejects.toThrow('must be a number of milliseconds')
+  })
+
+  test('a run', async () => {
+    await expect(new Simulation({ seed: 1 }).run(ms)).rejects.toThrow('must be a number of milliseconds')
+  })
+})
+
+test.each([0, -5])('a timer of %i ms may fire once, but not endlessly', async (ms) => {
+  await run(({ env }) => env.wakeAfter(ms, 'once'))
+  await expect(run(({ env }) => env.wakeAfter(ms, ms))).rejects.toThrow('repeats endlessly')
+})
