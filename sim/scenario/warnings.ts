@@ -3,10 +3,12 @@ import { parseUserExpression, unknownNames, unknownNameText } from '../../overla
 import type { Population } from '../population/index.ts'
 import type { SimulatedQuery } from '../queries/index.ts'
 import type { Outcome } from './measurements/query-runner.ts'
-import type { ScenarioContext, Sections, Settings } from './scenario.ts'
+import type { ScenarioContext, Section, Sections, Settings } from './scenario.ts'
 
 /** Generated queries sometimes match nothing by chance. More than this share of them distorts the cost per query. */
 const EMPTY_SHARE_MAX = 0.1
+/** If a larger share of a sample is missing, its 99th percentile may lie among the missing values. */
+const OMITTED_SHARE_MAX = 0.01
 const FAULT_COUNTS = ['crashes', 'pauses', 'clockJumps', 'partitions', 'slow', 'fullDisks', 'damages', 'drains']
 
 /** Warns if the share of the nodes that a flag gives amounts to none. */
@@ -67,5 +69,54 @@ export function resultWarnings(sections: Sections, { faults, cycles = Infinity }
       'The run ended before the network healed. Use more --cycles.',
     overlay?.['recall'] === null && 'No machine matched the query, so recall was not measured. Use more --nodes.',
     smoke?.['crashedCount'] === 0 && 'No node crashed. Use more --nodes.',
+    ...omissionWarnings(sections),
   ].filter((warning) => warning !== false)
+}
+
+/** Warns about times that look too good, because the events that took longest never ended and so have no time. */
+function omissionWarnings({ membership, selection, replica, jobEvents, survival }: Sections): (string | false)[] {
+  const count = (section: Section | undefined, field: string): number => Number(section?.[field] ?? 0)
+  const omits = (figure: string, omitted: number, measured: number, what: string): string | false =>
+    measured > 0 &&
+    omitted > OMITTED_SHARE_MAX * (omitted + measured) &&
+    `${figure} may be too low: it omits ${omitted} of ${omitted + measured} ${what}`
+  const delivered = Math.round(count(jobEvents, 'count') * count(jobEvents, 'deliveredShare'))
+  return [
+    omits(
+      'The detection time',
+      count(membership, 'undetected'),
+      count(membership, 'detections'),
+      'detections, which were still due when the run ended. Use more --cycles.',
+    ),
+    omits(
+      'The query latency',
+      count(selection, 'askersLost'),
+      count(selection, 'queries'),
+      'queries, whose node failed.',
+    ),
+    omits(
+      'The failover time',
+      count(replica, 'pendingTakeovers'),
+      count(replica, 'takeovers'),
+      'failovers, which were still due when the run ended. Use more --cycles.',
+    ),
+    omits(
+      'The operation latency',
+      count(replica, 'failed'),
+      count(replica, 'answered'),
+      'operations, which failed or timed out.',
+    ),
+    omits(
+      'The delivery time',
+      count(jobEvents, 'count') - delivered,
+      delivered,
+      'events, which did not arrive in time.',
+    ),
+    omits(
+      'The time to complete',
+      count(survival, 'submitted') - count(survival, 'completed'),
+      count(survival, 'completed'),
+      'jobs, which did not complete.',
+    ),
+  ]
 }

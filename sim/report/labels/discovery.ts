@@ -130,6 +130,8 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
     title: 'Failure detection',
     labels: {
       detections: ['Detections by all observers', 'count'],
+      undetected: ['Detections still due at the end', 'count'],
+      undetectedShare: ['Share of detections still due', 'share'],
       detectMs: ['Detection time', 'ms'],
       falsePositives: ['False positives', 'count'],
       bytesPerNodePerSecond: ['Membership traffic per node', 'bytes/s'],
@@ -137,7 +139,7 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
     },
     headlines: ['membership.detectMs.p50', 'membership.bytesPerNodePerSecond', 'membership.falsePositives'],
     findings: (values) => [
-      'Failures were detected after a median of {membership.detectMs.p50} (99th percentile: {membership.detectMs.p99}).',
+      `Failures were detected after a median of {membership.detectMs.p50} (99th percentile: {membership.detectMs.p99})${values['membership.undetected'] ? ', not counting the {membership.undetectedShare} of detections that were still due at the end' : ''}.`,
       values['membership.falsePositives'] === 0
         ? 'Failure detection cost {membership.bytesPerNodePerSecond} per node, and no live node was declared dead.'
         : 'Failure detection cost {membership.bytesPerNodePerSecond} per node, and {membership.falsePositives} of its verdicts named a node that was alive or only cut off.',

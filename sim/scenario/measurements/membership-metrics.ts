@@ -1,7 +1,7 @@
 import type { Discovery } from '../../../overlay/discovery/index.ts'
 import type { PeerId } from '../../../overlay/env/index.ts'
 import type { Simulation } from '../../engine/index.ts'
-import { quantile } from '../../metrics/index.ts'
+import { divide, quantile } from '../../metrics/index.ts'
 import { CYCLE_MS } from '../phases/cycles.ts'
 import type { DiscoveryGrid } from '../grids/discovery-grid.ts'
 import type { Section } from '../scenario.ts'
@@ -67,14 +67,32 @@ export class MembershipMetrics {
   }
 
   get section(): Section {
+    const undetected = this.#countUndetected()
     return {
       detections: this.#detectMs.length,
+      undetected,
+      undetectedShare: divide(undetected, undetected + this.#detectMs.length),
       detectMs: { p50: quantileOf(this.#detectMs, 0.5), p99: quantileOf(this.#detectMs, 0.99) },
       falsePositives: this.#falseCount,
       bytesPerNodePerSecond: this.#nodeSeconds === 0 ? 0 : this.#bytes / this.#nodeSeconds,
       bytesPerNodePerSecondError: this.#nodeSeconds === 0 ? 0 : this.#errorBytes / this.#nodeSeconds,
       series: this.series.document,
     }
+  }
+
+  /** Counts the detections that are still due: the dead nodes that each live observer lists as alive or suspect. */
+  #countUndetected(): number {
+    const grid = this.#grid
+    if (grid === undefined || grid.upCount === grid.nodesCount) return 0
+    let count = 0
+    for (const index of grid.up) {
+      if (index % this.#stride !== 0) continue
+      for (const { id, state } of grid.discoveryAt(index).list()) {
+        const member = grid.indexOf(id)
+        if ((state === 'alive' || state === 'suspect') && member >= 0 && !grid.isUp(member)) count++
+      }
+    }
+    return count
   }
 
   #observe(id: PeerId): void {

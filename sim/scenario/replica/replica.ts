@@ -127,8 +127,10 @@ export const replica: Scenario = {
         commits: groups.reduce((sum, group) => sum + grid.commitIndex(group), 0),
         operations: operations.length,
         answered: operations.filter(({ output }) => output !== undefined).length,
+        failed: watches.reduce((sum, { failedCount }) => sum + failedCount, 0),
         linearizable: 'yes',
         takeovers: metrics.takeoverMs.length,
+        pendingTakeovers: metrics.pendingCount,
         takeoverMs: { p50: quantile(metrics.takeoverMs, 0.5), p99: quantile(metrics.takeoverMs, 0.99) },
         operationMs: { p50: quantile(tookMs, 0.5), p99: quantile(tookMs, 0.99) },
         unavailableShare: watches.reduce((sum, { awayMs }) => sum + awayMs, 0) / lastedMs,
@@ -145,6 +147,11 @@ class ReplicaMetrics {
   broken: string | undefined
   readonly #leaders = new Map<string, PeerId>()
   readonly #lostMs = new Map<string, number>()
+
+  /** The number of groups that have lost their leader and have no new one yet. */
+  get pendingCount(): number {
+    return this.#lostMs.size
+  }
 
   lost(group: string, nowMs: number): void {
     this.#lostMs.set(group, nowMs)
@@ -173,6 +180,8 @@ class GroupWatch {
   readonly tookMs: number[] = []
   /** The total unavailability: the sum of all gaps between replies, less `ANSWER_MS` each. */
   awayMs = 0
+  /** The operations without a latency, including those that the history omits because they had no effect. */
+  failedCount = 0
   #answeredMs: number
   #endMs = Infinity
   #moment = 0
@@ -219,6 +228,7 @@ class GroupWatch {
       this.tookMs.push(env.nowMs - calledMs)
     } catch (thrown) {
       if (!(thrown instanceof RoostError)) throw thrown
+      this.failedCount++
       if (!thrown.certain && input !== 'read') note(undefined)
     }
   }
