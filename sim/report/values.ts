@@ -27,6 +27,8 @@ export function valuesOf(sections: Sections): Values {
   }
   for (const [name, section] of Object.entries(sections)) add(name, section)
   for (const path of Object.keys(values)) if (isPlaceholder(path, values)) values[path] = null
+  // Losing a job shortens the time to the last completion, so that time is a makespan only if all jobs completed.
+  if (Number(values['jobs.completedShare'] ?? 1) < 1) values['jobs.makespanMs'] = null
   return values
 }
 

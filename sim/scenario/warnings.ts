@@ -74,14 +74,18 @@ export function resultWarnings(sections: Sections, { faults, cycles = Infinity }
 }
 
 /** Warns about times that look too good, because the events that took longest never ended and so have no time. */
-function omissionWarnings({ membership, selection, replica, jobEvents, survival }: Sections): (string | false)[] {
+function omissionWarnings({ membership, selection, replica, jobEvents, survival, jobs }: Sections): (string | false)[] {
   const count = (section: Section | undefined, field: string): number => Number(section?.[field] ?? 0)
   const omits = (figure: string, omitted: number, measured: number, what: string): string | false =>
     measured > 0 &&
     omitted > OMITTED_SHARE_MAX * (omitted + measured) &&
     `${figure} may be too low: it omits ${omitted} of ${omitted + measured} ${what}`
   const delivered = Math.round(count(jobEvents, 'count') * count(jobEvents, 'deliveredShare'))
+  const [ran, submitted] = [count(jobs, 'ran'), count(jobs, 'submitted')]
   return [
+    ran > 0 &&
+      ran < submitted &&
+      `Only ${ran} of ${submitted} jobs completed, so there is no makespan. Waits, slowdown, fairness and utilisation cover only those jobs, whereas the central schedulers ran all.`,
     omits(
       'The detection time',
       count(membership, 'undetected'),

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { valuesOf } from '../../../sim/report/values.ts'
 import type { Sections } from '../../../sim/scenario/index.ts'
 import { resultWarnings } from '../../../sim/scenario/warnings.ts'
 import { simulate } from '../../../sim/simulate.ts'
@@ -25,4 +26,13 @@ test.each<[Sections, string]>([
 
 test('does not warn about omissions beyond the 99th percentile', () => {
   expect(resultWarnings({ membership: { detections: 99, undetected: 1 } }, {})).toEqual([])
+})
+
+test('has a makespan only if every job completed', () => {
+  const outcome = (ran: number) => {
+    const sections = { jobs: { submitted: 200, ran, completedShare: ran / 200, makespanMs: 5 } }
+    return [valuesOf(sections)['jobs.makespanMs'], resultWarnings(sections, {})]
+  }
+  expect(outcome(200)).toEqual([5, []])
+  expect(outcome(199)).toEqual([null, [expect.stringContaining('Only 199 of 200 jobs')]])
 })
