@@ -74,7 +74,10 @@ export class Finder {
     const search = new Search(
       {
         source: this.#sourceFor(options),
-        ask: (candidate, limits) => this.#ask(candidate, request, limits),
+        ask: (candidate, limits) => {
+          options.onAsk?.(candidate.peer)
+          return this.#ask(candidate, request, limits)
+        },
         sleep: (delayMs) => callEnv.sleep(delayMs),
         nowMs: () => callEnv.nowMs,
         expectedMs: (peer) => this.#dependencies.replyTimes?.expectedMs(peer),

@@ -48,6 +48,8 @@ export interface FindOptions {
    * search and is rethrown.
    */
   readonly onCandidate?: (candidate: Candidate) => void
+  /** Called for each node before it is asked, including this one. */
+  readonly onAsk?: (peer: PeerId) => void
 }
 
 /** A node that answered a moment ago and matches. */

@@ -139,7 +139,8 @@ export class StandingQuery {
     const { contactCount, failedCount } = stream.stats
     // Silence shows that this node is cut off before gossip does.
     const silentCount = [...found.keys()].filter((peer) => this.#watched.get(peer)?.state === 'down').length
-    const isMostlySilent = silentCount > 0 && 2 * silentCount >= found.size
+    const othersCount = found.size - (found.has(callEnv.self) ? 1 : 0)
+    const isMostlySilent = silentCount > 0 && 2 * silentCount >= othersCount
     return {
       costMs:
         contactCount === 0 ? 0 : Math.max(contactCount * SWEEP_MS_PER_CONTACT, found.size * SWEEP_MS_PER_DESCRIPTOR),

@@ -100,16 +100,22 @@ class ResourceService implements ResourceDiscovery, Startable {
     yield* iterate<ResourcePeer>([node.stopped, options.signal], async (emit, signal) => {
       await node.waitUntilSettled(timeoutMs / 2, signal)
       const sawAll = node.seesAll()
+      let askedCount = 0
       const { explanation } = await node.discovery.find(
         { where, count, ...(rank !== undefined && { rank }) },
         {
           signal,
           timeoutMs: Math.max(1, untilMs - runtime.nowMs),
           except: new Set(except.map(String)),
+          // This node always answers itself, which says nothing about the network.
+          onAsk: (peer) => {
+            if (peer !== runtime.self) askedCount++
+          },
           onCandidate: ({ id, attributes }) => emit(id, describePeer(node, id, attributes)),
         },
       )
-      const complete = explanation.complete && sawAll && node.seesAll() && !wasMostlySilent(explanation)
+      const wasCutOff = wasMostlySilent({ silentCount: explanation.silentCount, askedCount })
+      const complete = explanation.complete && sawAll && node.seesAll() && !wasCutOff
       await inTime(onEnd?.({ ...explanation, complete }), 'onEnd')
     })
   }

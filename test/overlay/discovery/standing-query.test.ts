@@ -104,10 +104,11 @@ test('a node that many others watch limits how often it evaluates their queries'
 })
 
 test.each([
-  [1, true],
-  [4, false],
-])('with %i of 6 nodes silent, the first sweep is complete: %s', async (silentCount, isComplete) => {
-  const grid = new Grid({ count: 6 })
+  [1, 6, true],
+  [4, 6, false],
+  [1, 3, false],
+])('with %i of %i nodes silent, the first sweep is complete: %s', async (silentCount, count, isComplete) => {
+  const grid = new Grid({ count })
   const { simulation, ids } = grid
   await simulation.run(20_000)
   for (const id of ids.slice(-silentCount)) simulation.crash(id)
@@ -115,5 +116,5 @@ test.each([
   const options = { signal: new Abort(), onEvent: (event: MatchEvent) => events.push(event) }
   simulation.act(0, () => void grid.at(ids[0]!).watchQuery!('true', options))
   await simulation.run(15_000)
-  expect(events).toContainEqual({ type: 'synced', matchCount: 6 - silentCount, isComplete })
+  expect(events).toContainEqual({ type: 'synced', matchCount: count - silentCount, isComplete })
 })
