@@ -12,7 +12,7 @@ import type { Scenario, SettingName, Settings } from './scenario/index.ts'
 import { checkedScenario } from './scenario/custom.ts'
 import { LAB_SHAPE_NAMES, LAB_SHAPES, type LabShape } from './scenario/lab/shapes.ts'
 import { readReuse } from './scenario/reuse/reuse.ts'
-import { attributeWarnings, sizeWarnings } from './scenario/warnings.ts'
+import { attributeWarnings, sizeWarnings, TCP_LOSS_WARNING } from './scenario/warnings.ts'
 import { parseShare } from './share.ts'
 import { readingWarnings, readWorkload, syntheticWorkload } from './workload/index.ts'
 
@@ -181,6 +181,7 @@ export function readSettings(
     ...fileWarnings,
     ...sizeWarnings(nodesCount, population, matrix?.siteCount),
     ...(matrix?.warnings ?? []),
+    ...(network.connections === 'tcp' && network.lossShare ? [TCP_LOSS_WARNING] : []),
     ...(hasQueryFile && population ? attributeWarnings(settings.queries!, population) : []),
   ])
   return {

@@ -11,6 +11,9 @@ const EMPTY_SHARE_MAX = 0.1
 const OMITTED_SHARE_MAX = 0.01
 const FAULT_COUNTS = ['crashes', 'pauses', 'clockJumps', 'partitions', 'slow', 'fullDisks', 'damages', 'drains']
 
+export const TCP_LOSS_WARNING =
+  '--connections tcp does not retransmit: --loss drops whole messages, which real TCP would only delay.'
+
 /** Warns if the share of the nodes that a flag gives amounts to none. */
 export function warnIfNone(context: ScenarioContext, flag: string, count: number): void {
   context.warnIf?.(() => count === 0 && `${flag} affected no node. Use a larger share or more --nodes.`)

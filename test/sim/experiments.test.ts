@@ -41,6 +41,7 @@ describe('an empty experiment', () => {
     ['massacre', { kill: '1%@1' }, '--kill affected no node'],
     ['selection', { attackers: '1%', queries: 2 }, '--attackers affected no node'],
     ['selection', { queries: 2 }, 'fits in one cell'],
+    ['selection', { queries: 2, connections: 'tcp', loss: '5%' }, 'does not retransmit'],
     ['partition', { nodes: 8, queries: 2 }, 'before the network healed'],
   ])('%s %o warns', async (name, options, words) => {
     expect((await simulate(name, { nodes: 4, cycles: 1, ...options })).warnings!.join()).toContain(words)

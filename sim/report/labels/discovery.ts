@@ -31,8 +31,8 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
     title: 'Queries',
     labels: {
       queries: ['Queries answered', 'count'],
-      contacts: ['Contacts per query', 'nodes'],
-      contactsWithChecks: ['Contacts with liveness checks', 'nodes'],
+      contacts: ['Contacts per query', 'requests'],
+      contactsWithChecks: ['Contacts with liveness checks', 'requests'],
       roundTrips: ['Round trips per query', 'count'],
       findMs: ['Query latency', 'ms'],
       recall: ['Recall of all live matches', 'share'],
@@ -63,7 +63,7 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
           : 'None of the {selection.queries} queries had a settled match to find.',
       ],
       values['selection.queries'] !== 0 &&
-        `${values['selection.contacts.mean'] === 0 ? 'Queries took all candidates from local tables' : 'A query contacted {selection.contacts.mean} on average'}, with a median latency of {selection.findMs.p50} (99th percentile: {selection.findMs.p99}).`,
+        `${values['selection.contacts.mean'] === 0 ? 'Queries took all candidates from local tables' : 'A query sent {selection.contacts.mean} on average'}, with a median latency of {selection.findMs.p50} (99th percentile: {selection.findMs.p99}).`,
     ],
     charts: [
       {
@@ -77,7 +77,7 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
       },
       {
         title: 'Contacts per query',
-        axis: ['Contacts', 'nodes'],
+        axis: ['Contacts', 'requests'],
         lines: { contactsMean: 'mean', contactsP99: '99th percentile' },
       },
       { title: 'Selection traffic', axis: ['Sent per node and cycle', 'bytes'], lines: { bytesPerNodePerCycle: '' } },

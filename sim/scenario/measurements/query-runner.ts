@@ -20,7 +20,7 @@ export interface Outcome {
   /** The cycle in which the query started, counting from 1. */
   readonly cycle: number
   readonly tookMs: number
-  /** The number of nodes asked for descriptors. `roundTripCount` counts the sequential rounds. */
+  /** The number of requests for descriptors. `roundTripCount` counts the sequential rounds. */
   readonly contactCount: number
   readonly roundTripCount: number
   /** The number of candidates asked to confirm that they match. */
