@@ -67,6 +67,7 @@ export {
 export { CgroupPool, OuterGroup } from './cgroup/index.ts'
 export { MemoryGauge } from './metering/index.ts'
 export { sizesBelow } from './disk-quotas.ts'
+export { LENT_MEMORY_EXHAUSTED } from './kernel-kills.ts'
 export {
   CpuAffinity,
   cpuDemandOf,

@@ -5,6 +5,9 @@ import type { Unit } from './unit.ts'
 /** The share of its memory limit below which a unit's peak shows that something else was exhausted. */
 const AT_LIMIT_SHARE = 0.9
 
+/** The reason of a unit that the kernel has killed below its own memory limit. */
+export const LENT_MEMORY_EXHAUSTED = 'its machine had no more memory to lend'
+
 const SIGNAL_REASONS: Readonly<Record<string, string>> = {
   XCPU: 'it reached its limit on CPU time (ulimit -t)',
   XFSZ: 'a file reached its size limit (ulimit -f)',
@@ -23,7 +26,7 @@ export function explainKernelKill(
     const peakBytes = cgroup?.usage().memoryPeakBytes ?? Infinity
     if (memoryBytes !== undefined && peakBytes >= AT_LIMIT_SHARE * memoryBytes)
       return { ...exit, reason: `it reached its memory limit of ${bytesText(memoryBytes)}` }
-    return { ...exit, reason: 'its machine had no more memory to lend' }
+    return { ...exit, reason: LENT_MEMORY_EXHAUSTED }
   }
   const isKilled = exit.kind !== 'over-quota' && exitCodeOf({ state: 'exited', exit }) === EXIT_CODES.killed
   if (isKilled && oomKills.poll())

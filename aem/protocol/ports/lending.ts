@@ -1,4 +1,4 @@
-import type { JobId, UnitId } from '../base/index.ts'
+import type { JobId, UnitExit, UnitId } from '../base/index.ts'
 
 /** What a unit does once the machine's owner no longer needs its resources. */
 export type AfterPause = 'run' | 'suspend'
@@ -24,6 +24,8 @@ export interface LendingPort {
   readonly refusal: string | undefined
   /** Returns why a unit must leave because of what it was measured to use, if it must. */
   overuseOf(unitId: UnitId): string | undefined
+  /** Notes a unit's exit. Returns the cause if the exit is due to a lowered limit, and so counts as an eviction. */
+  noteExit?(unitId: UnitId, exit: UnitExit): string | undefined
   /** Returns whether the owner has sent a job away. Its units must leave, and no more may start. */
   isEvicted?(jobId: JobId): boolean
   /** Returns any other reason why a member's job may not start for now. */

@@ -15,7 +15,7 @@ import { DISPLACED_REASON } from '../model/index.ts'
 import { watchAlerts } from './alert-watching.ts'
 import type { ControllerRegistry } from './controller-registry.ts'
 import type { RegisterController } from './controller-search.ts'
-import { evictionOf } from './eviction.ts'
+import { EVICTED, evictionOf } from './eviction.ts'
 import { leaseBatchOf, UnitLeases } from './leases.ts'
 import type { NodeResources } from './node-resources.ts'
 import { UnitGrants } from './unit-grants.ts'
@@ -173,6 +173,8 @@ export class UnitRunner {
     unit.isEnding = true
     exit = explainStop(unit, this.grants?.explain(unit, exit) ?? exit)
     this.grants?.release(unit)
+    const cause = this.#ports.lending?.noteExit?.(unit.id, exit)
+    if (cause !== undefined) await this.#noteEviction(unit, cause)
     if (unit.order.publishTo !== undefined || unit.order.uploads || this.#ports.secureResults) this.leases.keep(unit)
     let outcome = await publishOutputs(this.#context, unit, exit, this.#ports)
     if (this.#ports.keepResults) await this.#ports.keepResults(unit.order)
@@ -181,6 +183,16 @@ export class UnitRunner {
     if (journaled) await unit.endAs(journaled)
     if (journaled && unit.hasEnded) this.#cleanUp(unit)
     else await this.noteExit(unit, outcome)
+  }
+
+  /** Logs the eviction of a unit whose processes are already gone, unless it was stopped for another reason. */
+  async #noteEviction(unit: UnitRecord, cause: string): Promise<void> {
+    const reason = shorten(`${EVICTED}${this.#context.nameOf(this.#context.runtime.self)} ${cause}`)
+    await retryForever(this.#context, unit.id, () =>
+      unit.append(({ stopping }) =>
+        unit.hasEnded || stopping !== undefined ? undefined : { type: 'stopping', reason },
+      ),
+    )
   }
 
   async noteExit(unit: UnitRecord, exit: UnitExit): Promise<void> {

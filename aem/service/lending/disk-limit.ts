@@ -17,6 +17,8 @@ export interface DiskLimitDependencies {
   isBackedUp(unitId: UnitId): boolean
   /** Tries to copy a finished unit's logs and results to another node. Never rejects. */
   backUpAgain(unitId: UnitId): Promise<void>
+  /** Lists the directories of the copies that are only passing through, on their way to another node. */
+  copiesInTransit?(): readonly string[]
   clearCaches(): Promise<void>
   /** Frees `wantedBytes` of members' unused cache directories, and `neededBytes` even if they are in use. */
   shrinkMemberCaches?(wantedBytes: number, neededBytes: number): Promise<void>
@@ -38,10 +40,10 @@ export interface DiskUse {
 
 /** Measures the job plugin's files. Near the limit, it first empties the caches. */
 export async function measureDisk(dependencies: DiskLimitDependencies, limitBytes: number): Promise<DiskUse> {
-  const use = await measure(dependencies.dataDir, limitBytes)
+  const use = await measure(dependencies, limitBytes)
   if (use.totalBytes <= CACHES_SHARE * limitBytes) return use
   await dependencies.clearCaches()
-  const cleared = await measure(dependencies.dataDir, limitBytes)
+  const cleared = await measure(dependencies, limitBytes)
   const wantedBytes = cleared.totalBytes - CACHES_SHARE * limitBytes
   if (wantedBytes <= 0) return cleared
   // A cache that is in use is worth more than a sandbox with a backup, which is deleted next.
@@ -50,7 +52,7 @@ export async function measureDisk(dependencies: DiskLimitDependencies, limitByte
   )
   const neededBytes = backedUp.reduce((sum, [, bytes]) => sum - bytes, cleared.totalBytes - limitBytes)
   await dependencies.shrinkMemberCaches?.(wantedBytes, neededBytes)
-  return measure(dependencies.dataDir, limitBytes)
+  return measure(dependencies, limitBytes)
 }
 
 /**
@@ -132,8 +134,10 @@ export async function discardFinished(
   return bytes
 }
 
-async function measure(dataDir: string, limitBytes: number): Promise<DiskUse> {
+async function measure({ dataDir, copiesInTransit }: DiskLimitDependencies, limitBytes: number): Promise<DiskUse> {
+  const inTransitBefore = copiesInTransit?.() ?? []
   const sizes = await sizesBelow(dataDir, 2)
+  const inTransit = new Set([...inTransitBefore, ...(copiesInTransit?.() ?? [])])
   const listed = await Promise.all(
     ['units', 'batch'].map((name) => UnitDirectory.list(join(dataDir, name)).catch(() => [])),
   )
@@ -150,8 +154,9 @@ async function measure(dataDir: string, limitBytes: number): Promise<DiskUse> {
     byAge.map(({ unitId, path, atMs }) => [unitId, atMs === undefined ? 0 : (sizes.get(path) ?? 0)]),
   )
   const holders = listed.flat().filter(({ unitId, directory }) => holdsMergedElements(unitId, directory.path))
-  // The database holds job logs, which a node cannot delete.
-  const totalBytes = (sizes.get(dataDir) ?? 0) - (sizes.get(join(dataDir, 'database')) ?? 0)
+  // The database holds job logs, which a node cannot delete. A copy in transit must not drive out the jobs that fit.
+  const uncounted = [join(dataDir, 'database'), ...inTransit]
+  const totalBytes = uncounted.reduce((bytes, path) => bytes - (sizes.get(path) ?? 0), sizes.get(dataDir) ?? 0)
   return {
     totalBytes,
     units,

@@ -4,6 +4,7 @@ import { BoundedMap, Mutex, type Attributes } from '../../../overlay/index.ts'
 import {
   findLentProcesses,
   isMemoryShort,
+  LENT_MEMORY_EXHAUSTED,
   MemoryGauge,
   OwnerCpuMeter,
   OwnerIdleMeter,
@@ -20,6 +21,7 @@ import {
   type JobAgent,
   type JobId,
   type LendingPort,
+  type UnitExit,
   type UnitId,
   type UnitOrder,
 } from '../../protocol/index.ts'
@@ -33,6 +35,7 @@ import {
 } from './disk-limit.ts'
 import { GuestWatch, SHORT_OF_MEMORY } from './guest-watch.ts'
 import { pauseMarks } from './pause-marks.ts'
+import { PriorJobs } from './prior-jobs.ts'
 import type { ProcessLimits } from './process-limits.ts'
 import { ResultEviction, type EvictionState } from '../../data/results/index.ts'
 
@@ -60,6 +63,8 @@ interface JobLendingDependencies extends DiskLimitDependencies {
   /** Records that a unit's results are about to be deleted without a backup. Never rejects. */
   noteLoss(unitId: UnitId): Promise<void>
 }
+
+type Metered = 'memory' | 'disk'
 
 interface LentUnit {
   readonly order: UnitOrder
@@ -99,8 +104,12 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
       }
     },
   })
-  /** The limits that were last applied, and the units that were running then. */
-  #applied: { readonly limits?: OfferLimits; readonly units: ReadonlySet<UnitId> } = { units: new Set() }
+  readonly #prior = { memory: new PriorJobs('memory'), disk: new PriorJobs('disk') }
+  /** The last measurement of each unit's memory and directory. */
+  readonly #sizes: Record<Metered, ReadonlyMap<UnitId, number>> = { memory: new Map(), disk: new Map() }
+  /** The disk space of the results that running units may not displace. */
+  #resultsBytes = 0
+  #appliedLimits: OfferLimits | undefined
   #diskMeasuredMs = -Infinity
   #usedMemoryBytes = 0
   #timer: NodeJS.Timeout | undefined
@@ -187,7 +196,17 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
 
   blockerOf(jobId: JobId, member: string | undefined): string | undefined {
     const isKeptAway = member !== undefined && this.#isGuest(member) && this.#guests.keepsAway(jobId)
-    return isKeptAway ? 'the machine has just been short of memory' : undefined
+    if (isKeptAway) return 'the machine has just been short of memory'
+    const { lending } = this.#dependencies
+    const blockerFor = (resource: Metered, limitBytes: () => number): string | undefined =>
+      this.#prior[resource].blockerOf(jobId, () => ({
+        limitBytes: limitBytes(),
+        units: this.#units().map(({ order }) => ({ jobId: order.jobId, bytes: this.#sizeOf(resource, order) })),
+      }))
+    return (
+      blockerFor('memory', () => lending.limits.memoryBytes ?? Infinity) ??
+      blockerFor('disk', () => lending.disk.jobsBytes - this.#resultsBytes)
+    )
   }
 
   starvedMsOf(unitId: UnitId): number | undefined {
@@ -209,6 +228,23 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     return directory && this.#overuse.get(directory)
   }
 
+  /** Treats a kill at the cgroup's limit, which comes before any measurement, like a measured overuse. */
+  noteExit(unitId: UnitId, exit: UnitExit): string | undefined {
+    if (exit.kind !== 'oom' || exit.reason !== LENT_MEMORY_EXHAUSTED) return undefined
+    const { jobId } = parseUnitId(unitId)!
+    const { memoryBytes } = this.#dependencies.lending.limits
+    if (memoryBytes === undefined || !this.#prior.memory.has(jobId)) return undefined
+    // The unit may have taken all that was free at the last measurement, and wanted more.
+    const unmeasuredBytes = Math.max(0, memoryBytes - this.#usedMemoryBytes) + 1
+    this.#prior.memory.noteMove(jobId, this.#sizeOf('memory', { unitId }), unmeasuredBytes)
+    return overuseText('memory')
+  }
+
+  /** Returns whether a job was running here when the owner lowered the disk limit. */
+  predatesDiskLimit(jobId: JobId): boolean {
+    return this.#prior.disk.has(jobId)
+  }
+
   isSuspended(unitId: UnitId): boolean {
     return this.#directoryOf(unitId)?.suspendedAtS !== undefined
   }
@@ -216,8 +252,13 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   async apply(): Promise<void> {
     const { lending, gpus, agent } = this.#dependencies
     const { limits } = lending
-    if (limits !== this.#applied.limits) {
-      this.#applied = { limits, units: new Set(this.#units().map(({ order }) => order.unitId)) }
+    if (limits !== this.#appliedLimits) {
+      this.#appliedLimits = limits
+      const running = agent()
+        .running()
+        .map(({ order }) => order.jobId)
+      this.#prior.memory.noteLimit(limits.memoryBytes ?? Infinity, running)
+      this.#prior.disk.noteLimit(limits.diskBytes ?? Infinity, running)
       this.#diskMeasuredMs = -Infinity
       if (limits.diskBytes === undefined) this.#eviction.retain(new Set())
       gpus?.limit(limits.gpus)
@@ -289,7 +330,8 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   async #meterProcesses(): Promise<void> {
     const { lending, processLimits } = this.#dependencies
     const { memoryBytes = Infinity } = lending.limits
-    const directories = this.#units().map(({ directory }) => directory)
+    const units = this.#units()
+    const directories = units.map(({ directory }) => directory)
     const processes = directories.length > 0 ? findLentProcesses(directories) : new Map<string, number[]>()
     const pids = [...processes.values()].flat()
     const sizes = new Map<string, number>()
@@ -299,8 +341,9 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
       if (sumOf(sizes) <= memoryBytes) break
     }
     this.#usedMemoryBytes = sumOf(sizes)
+    this.#sizes.memory = new Map(units.map(({ order, directory }) => [order.unitId, sizes.get(directory.work) ?? 0]))
     if (this.#usedMemoryBytes > memoryBytes && memoryBytes === lending.limits.memoryBytes)
-      await this.#shed('memory', memoryBytes, ({ directory }) => sizes.get(directory.work))
+      await this.#shed('memory', memoryBytes)
     await processLimits.apply(pids, this.#usedMemoryBytes)
   }
 
@@ -322,7 +365,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     const hasResults = (unitId: UnitId): boolean => !unfinished.has(unitId)
     const results = findProtectedResults(use, roomBytes, { ...this.#dependencies, hasResults })
     const resultsBytes = sumOf(results)
-    await this.#shed('disk', use.unitsBytesMax - resultsBytes, ({ order }) => use.units.get(order.unitId), resultsBytes)
+    this.#resultsBytes = resultsBytes
+    this.#sizes.disk = use.units
+    const sharedBytes = limitBytes - use.unitsBytesMax
+    await this.#shed('disk', use.unitsBytesMax - resultsBytes, { resultsBytes, sharedBytes })
     // Results may take half of the limit, until a job has had to leave for them.
     const allowedBytes = this.#shedForDisk.size > 0 ? 0 : limitBytes / 2
     void this.#backups.release(results, resultsBytes - allowedBytes, performance.now())
@@ -362,26 +408,30 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     return exit?.kind === 'exited' && exit.code === 0
   }
 
-  /** Moves or kills units until the others fit within a limit, which protected results have lowered by `resultsBytes`. */
-  async #shed(
-    resource: 'memory' | 'disk',
-    limitBytes: number,
-    sizeOf: (unit: LentUnit) => number | undefined,
-    resultsBytes = 0,
-  ): Promise<void> {
+  /**
+   * Moves or kills units until the others fit within a limit. Protected results have lowered it by `resultsBytes`, and
+   * files outside the units' directories, such as images, by `sharedBytes`.
+   */
+  async #shed(resource: Metered, limitBytes: number, { resultsBytes = 0, sharedBytes = 0 } = {}): Promise<void> {
+    const prior = this.#prior[resource]
     const uses = this.#staying().map((unit) => ({
       unitId: unit.order.unitId,
-      bytes: sizeOf(unit) ?? 0,
+      bytes: this.#sizeOf(resource, unit.order),
       requestedBytes: (resource === 'memory' ? unit.order.memoryBytes : unit.order.limits.diskBytes) ?? 0,
-      predatesLimit: this.#applied.units.has(unit.order.unitId),
-      isCrowdedOut: (sizeOf(unit) ?? 0) <= limitBytes + resultsBytes && !this.#shedForDisk.has(unit.order.jobId),
+      predatesLimit: prior.has(unit.order.jobId),
+      isCrowdedOut:
+        this.#sizeOf(resource, unit.order) <= limitBytes + resultsBytes && !this.#shedForDisk.has(unit.order.jobId),
     }))
     const { launcher } = this.#dependencies
     for (const { unitId, action } of findOveruse(uses, limitBytes)) {
       const directory = launcher.directoryOf(unitId)
-      if (resource === 'disk') this.#shedForDisk.set(parseUnitId(unitId)!.jobId, unitId)
+      const { jobId } = parseUnitId(unitId)!
+      if (resource === 'disk') this.#shedForDisk.set(jobId, unitId)
       if (action === 'move') {
-        this.#overuse.set(directory, `lends less ${resource} than its jobs use`)
+        // Beside other units, the shared files may be theirs.
+        const ownSharedBytes = this.#units().length === 1 ? sharedBytes : 0
+        prior.noteMove(jobId, this.#sizeOf(resource, { unitId }), ownSharedBytes)
+        this.#overuse.set(directory, overuseText(resource))
         continue
       }
       try {
@@ -393,6 +443,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
         await launcher.signal(unitId, 'KILL')
       }
     }
+  }
+
+  #sizeOf(resource: Metered, { unitId }: Pick<UnitOrder, 'unitId'>): number {
+    return this.#sizes[resource].get(unitId) ?? 0
   }
 
   #isGuest(owner: string): boolean {
@@ -423,6 +477,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   }
 }
 
+function overuseText(resource: Metered): string {
+  return `lends less ${resource} than its jobs use`
+}
+
 function sumOf(sizes: ReadonlyMap<string, number>): number {
   return [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0)
 }
@@ -431,7 +489,7 @@ interface UnitUse {
   readonly unitId: UnitId
   readonly bytes: number
   readonly requestedBytes: number
-  /** Whether the unit was already running when the owner set the limit. */
+  /** Whether the unit's job was already running when the owner lowered the limit. */
   readonly predatesLimit: boolean
   /** Whether the unit should try another node, because it lacks only the space that other jobs' results take. */
   readonly isCrowdedOut?: boolean

@@ -6,6 +6,7 @@ import { formsChains } from '../folders/index.ts'
 import { ResultService } from '../results/index.ts'
 import { LazySavedFiles } from '../resume/index.ts'
 import { SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
+import type { JobLending } from '../lending/index.ts'
 import type { Basis } from './basis.ts'
 import type { Controller } from './controller.ts'
 import type { Peers } from './peers.ts'
@@ -25,7 +26,10 @@ interface Sandboxes {
   readonly sandboxCopies: SandboxCopies
 }
 
-type Earlier = Basis & Stores & Peers & Controller & { readonly launcher: BackEnd; readonly steps: StepService }
+type Earlier = Basis &
+  Stores &
+  Peers &
+  Controller & { readonly launcher: BackEnd; readonly steps: StepService; readonly lending: JobLending | undefined }
 
 /** Builds what looks up jobs, and moves their units' files and results between nodes. */
 export function createData(earlier: Earlier): Data {
@@ -86,6 +90,7 @@ function createSandboxes(earlier: Earlier): Sandboxes {
       controller: controllers.known(submittedIdOf(jobId)) ?? self,
     }),
     bytesMax: settings.checkpointBytesMax,
+    predatesDiskLimit: (jobId) => earlier.lending?.predatesDiskLimit(jobId) === true,
   })
   shutdown.background.defer(() => savedFiles.stop())
   const sandboxCopies = new SandboxCopies({

@@ -134,6 +134,7 @@ function createLending(
     handOver: (unitId) => data().results.mover.handOver(unitId),
     noteLoss: (unitId) => data().results.noteLoss(unitId),
     isBackedUp: (unitId) => data().results.isBackedUp(unitId),
+    copiesInTransit: () => data().savedFiles.inTransit(),
     discard: (unitId) => agent.discard(unitId),
     shrinkMemberCaches: async (wantedBytes, neededBytes) => launcher.shrinkMemberCaches?.(wantedBytes, neededBytes),
     clearCaches: async () =>

@@ -33,6 +33,11 @@ export class LazySavedFiles {
     return this.#files?.repair.status(options) ?? { pendingCount: 0, losses: [] }
   }
 
+  /** Lists the directories of the copies that exceed the lent disk space while other nodes fetch them. */
+  inTransit(): string[] {
+    return this.#files?.inTransit() ?? []
+  }
+
   /** Removes old copies. An error goes to `fail`, or else to the log. */
   async sweep(fail?: ReportFailure): Promise<void> {
     if (existsSync(this.#dependencies.root)) await (await this.load()).collectGarbage(undefined, fail)

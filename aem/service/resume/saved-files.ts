@@ -1,4 +1,5 @@
 import { appendFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { startTask } from '../../../lib/common/index.ts'
 import { asRoostError, RoostError, type PeerId, type ReportFailure } from '../../../overlay/index.ts'
@@ -20,7 +21,7 @@ import { toMajority, type FolderStore } from '../../data/store/index.ts'
 import { applyChanges, tooLarge } from '../../execution/resume/index.ts'
 import { CopyRepair, type RepairDependencies } from './copy-repair.ts'
 import { savedName, SavedStores } from './saved-stores.ts'
-import { isLatest, recordLatest, takeSnapshot, type LocalUnit } from './unit-snapshots.ts'
+import { hasEnded, isLatest, recordLatest, takeSnapshot, type LocalUnit } from './unit-snapshots.ts'
 
 /** How long the copies of a job stay if this node no longer has its log. The log may still name this node. */
 const ORPHAN_MS = 7 * 86_400_000
@@ -39,6 +40,8 @@ export interface Dependencies extends RepairDependencies {
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly folders: Pick<FolderService, 'relay' | 'chunking'>
   readonly bytesMax: number
+  /** Returns whether a job was running here when the owner lowered the lent disk space. */
+  readonly predatesDiskLimit: (jobId: JobId) => boolean
 }
 
 /**
@@ -53,6 +56,8 @@ export class SavedFiles {
   readonly #stores: SavedStores
   /** The snapshots that replicas are fetching from this node. */
   readonly #offers = new Set<{ readonly jobId: JobId; readonly sha256: string; readonly to: PeerId }>()
+  /** The jobs whose last files are leaving this node after the owner has lowered the lent disk space. */
+  readonly #inTransit = new Set<JobId>()
   readonly #stopping: AbortSignal
 
   constructor(dependencies: Dependencies, stopping: AbortSignal) {
@@ -78,23 +83,47 @@ export class SavedFiles {
     this.#stopping.addEventListener('abort', task.stop)
   }
 
-  /** Copies what a local unit has written to a majority of the replicas. The others follow in the background. */
+  /**
+   * Copies what a local unit has written to a majority of the replicas. The others follow in the background. The last
+   * files of a job that predates the disk limit may exceed it. They then stay only until the other replicas have them.
+   */
   async save(unitId: UnitId, { checkpoint, place, keepers }: Saving): Promise<SavedChanges> {
     const unit = this.#find(unitId)
     if (!unit) throw new RoostError('UNIT_NOT_FOUND', 'its sandbox has been deleted')
     if (keepers.length === 0) throw new RoostError('GROUP_UNREACHABLE', 'no replica of the job log is up')
     const { jobId } = unit.order
-    return this.#change(jobId, async (store) => {
-      const { folders } = this.#dependencies
+    const { host, folders, bytesMax, predatesDiskLimit } = this.#dependencies
+    const others = keepers.filter((node) => node !== host.self)
+    const mayExceed = others.length > 0 && predatesDiskLimit(jobId) && hasEnded(unit.directory)
+    if (mayExceed) this.#inTransit.add(jobId)
+    const saving = this.#change(jobId, async (store) => {
       const chunking = keepers.every((node) => folders.relay.formsChains(node)) ? await folders.chunking() : 'fixed'
-      const saved = await takeSnapshot(store, unit, this.#stores.roomFor(jobId), chunking)
+      const roomBytes = this.#stores.roomFor(jobId, mayExceed ? bytesMax : undefined)
+      const saved = await takeSnapshot(store, unit, roomBytes, chunking)
       const offer = { unitId, checkpoint, place, bytes: saved.bytes, sha256: saved.snapshot, isSnapshot: true }
+      if (mayExceed && saved.bytes > this.#stores.roomFor(jobId)) {
+        await this.#handOver(jobId, offer, others)
+        return saved
+      }
       const copies = keepers.map((node) => this.#offer(jobId, offer, node))
       await toMajority(copies)
       // The first replica is the controller. It outlasts the others if they go to sleep, and drops its previous copy next.
       await Promise.allSettled(copies.slice(0, 1))
       return saved
     })
+    return saving.finally(() => this.#inTransit.delete(jobId))
+  }
+
+  /** Lists the directories of the copies that may exceed the lent disk space while other nodes fetch them. */
+  inTransit(): string[] {
+    return [...this.#inTransit].map((jobId) => join(this.#dependencies.root, jobId))
+  }
+
+  /** Offers a copy that this node cannot keep. Rejects with the first error if no node takes it. */
+  async #handOver(jobId: JobId, saved: SavedSandbox, nodes: readonly PeerId[]): Promise<void> {
+    const copies = nodes.map((node) => this.#offer(jobId, saved, node))
+    const outcomes = await Promise.allSettled(copies)
+    if (outcomes.every(({ status }) => status === 'rejected')) await copies[0]
   }
 
   #offer(jobId: JobId, saved: SavedSandbox, to: PeerId): Promise<void> {

@@ -52,8 +52,8 @@ export class SavedStores {
   }
 
   /** Returns the space that the other jobs leave for a copy of this one. */
-  roomFor(jobId: JobId): number {
-    let bytes = this.#options.bytesMax()
+  roomFor(jobId: JobId, bytesMax = this.#options.bytesMax()): number {
+    let bytes = bytesMax
     for (const [id, job] of this.#jobs) if (id !== jobId) bytes -= job.bytes
     return Math.max(0, bytes)
   }

@@ -129,7 +129,7 @@ function latestFile({ path }: UnitDirectory): StateFile<Latest> {
   })
 }
 
-function hasEnded(directory: UnitDirectory): boolean {
+export function hasEnded(directory: UnitDirectory): boolean {
   return (directory.readExit() ?? directory.readVerdict()) !== undefined
 }
 

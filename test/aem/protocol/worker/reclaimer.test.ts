@@ -128,6 +128,17 @@ test.each([1, 2, 3, 4, 5, 6])('a starved unit does not start again on the same n
   expect(grid.view(id)).toMatchObject({ state: 'running', attempt: 2, units: [{ node: origin }] })
 })
 
+test('a job that dies of a lowered limit uses no retry, and waits for a node that takes it', async () => {
+  const { grid, origin, start, change, run } = await lendingGrid()
+  const id = await start({ run: 'exit 137 in 20000' })
+  await change({ noteExit: () => 'lends less memory', blockerOf: () => 'it lends too little' })
+  await run(300_000)
+  expect(grid.view(id)).toMatchObject({ state: 'queued', retried: NO_RETRIES })
+  grid.undrain(origin)
+  const isMoved = (): boolean => grid.view(id)!.state === 'running' && grid.view(id)!.units[0]!.node === origin
+  expect(await grid.sim.until(isMoved, 120_000)).toBe(true)
+})
+
 describe('a short pause', () => {
   test('suspends jobs at once, admits none, and resumes them in the same attempt', async () => {
     const { grid, start, pause, resume, active, run } = await lendingGrid()

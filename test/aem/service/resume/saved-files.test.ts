@@ -38,6 +38,8 @@ async function start() {
   const template = orderFor('true')
   const { jobId } = template
   const grid = { away: new Set(['b']), leaving: new Set<string>(), removed: new Set<string>(), members: ['a', 'b'] }
+  /** The disk space that `a` lends, and whether the job started before that limit. */
+  const offer = { diskBytes: Infinity, isLowered: false }
   let job = { state: 'running', description: {}, startedAtMs: 0, attempt: 0 } as JobView
   const place = async (node: string) => {
     const attempt = job.attempt + 1
@@ -54,6 +56,7 @@ async function start() {
       runtime: { nowMs: 0, wallMs: 0 },
       self,
       log: quiet,
+      lending: { limits: self === 'a' ? offer : {} },
       nodes: {
         get: (id: string) => ({ state: grid.away.has(id) ? 'dead' : 'alive', attributes: { JobFormat: 5 } }),
         watch: () => () => {},
@@ -85,6 +88,7 @@ async function start() {
         membersOf: () => grid.members,
         lookUp: async () => ({ job, controller: grid.members[0]! }),
         bytesMax: 1e9,
+        predatesDiskLimit: () => offer.isLowered,
       },
       stopping.signal,
     )
@@ -92,7 +96,7 @@ async function start() {
   const root = temporaryDirectory()
   const nodes = { a: open('a', root), b: open('b'), c: open('c') }
   return {
-    ...{ grid, nodes, first, jobId, root },
+    ...{ grid, nodes, first, jobId, root, offer },
     change: (changes: Partial<JobView>) => Object.assign(job, changes),
     /** Logs a copy that holds five hours of work. */
     async save(keepers = ['a']) {
@@ -123,6 +127,33 @@ test.each([
   grid.away.add('a')
   await nodes.b.collectGarbage()
   expect((await resumeOn('c')).sh('cat state')).toBe('good\n')
+})
+
+test.each([
+  ['an ended job from before the limit moves its files', { isLowered: true, hasEnded: true }],
+  ['a running job gets no copy', { isLowered: true, hasEnded: false }],
+  ['a later job gets no copy', { isLowered: false, hasEnded: true }],
+])('above the lent disk space, %s', async (_, { isLowered, hasEnded }) => {
+  const { grid, nodes, first, root, offer, save, resumeOn } = await start()
+  grid.away.clear()
+  first.sh('head -c 100000 /dev/urandom >state')
+  if (hasEnded) vi.spyOn(first.directory, 'readExit').mockReturnValue({ kind: 'signalled', signal: 'TERM' })
+  Object.assign(offer, { diskBytes: 50_000, isLowered })
+  const saving = save(['b', 'a'])
+  if (!isLowered || !hasEnded) return expect(saving).rejects.toMatchObject({ code: 'DISK_FULL' })
+  expect(nodes.a.inTransit()).toHaveLength(1)
+  await saving
+  expect([readdirSync(root), nodes.a.inTransit()]).toEqual([[], []])
+  expect((await resumeOn('c')).sh('cksum state')).toBe(first.sh('cksum state'))
+})
+
+test('a copy above the lent disk space fails if no other node takes it', async () => {
+  const { first, root, offer, save } = await start()
+  first.sh('head -c 100000 /dev/urandom >state')
+  vi.spyOn(first.directory, 'readExit').mockReturnValue({ kind: 'signalled', signal: 'TERM' })
+  Object.assign(offer, { diskBytes: 50_000, isLowered: true })
+  await expect(save(['b', 'a'])).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' })
+  expect(readdirSync(root)).toEqual([])
 })
 
 test('a leaving node names a copy that no other node takes, until the job has ended', async () => {
