@@ -26,13 +26,16 @@ interface Replica {
   readonly bytes: number
 }
 
+/** The nodes that have the largest backup of each unit. */
+type Replicas = ReadonlyMap<UnitId, readonly Replica[]>
+
 /**
  * Finds backups. A node's claim to have one counts only with receipts that start at the node that ran the unit. The
  * largest wins, because a node that had no room for all results keeps its earlier backup of some.
  */
 export class BackupFinder {
   readonly #dependencies: BackupFinderDependencies
-  readonly #searches = new Map<string, Promise<ReadonlyMap<UnitId, Replica>>>()
+  readonly #searches = new Map<string, Promise<Replicas>>()
 
   constructor(dependencies: BackupFinderDependencies) {
     this.#dependencies = dependencies
@@ -53,28 +56,28 @@ export class BackupFinder {
   async replicaOf(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
     const { host, store } = this.#dependencies
     const own = await store.get(node, unitId)
-    if (!own) return this.otherReplicaOf(node, unitId)
+    if (!own) return (await this.otherReplicasOf(node, unitId))[0]
     // Reading a damaged backup reports the damage.
     const hasGaps = await BackupFile.open(store.pathOf(own))
       .then((file) => file.hasGaps())
       .catch(() => false)
-    const other = hasGaps ? await this.#largest(node, unitId) : undefined
+    const [other] = hasGaps ? await this.#largest(node, unitId) : []
     return other && other.bytes > own.bytes ? other.node : host.self
   }
 
-  /** Like `replicaOf`, but ignores this node's own copy. */
-  async otherReplicaOf(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
-    return (await this.#largest(node, unitId))?.node
+  /** Lists the other reachable nodes that have the largest backup of a unit that ran on `node`. */
+  async otherReplicasOf(node: PeerId, unitId: UnitId): Promise<PeerId[]> {
+    return (await this.#largest(node, unitId)).map((replica) => replica.node)
   }
 
-  async #largest(node: PeerId, unitId: UnitId): Promise<Replica | undefined> {
+  async #largest(node: PeerId, unitId: UnitId): Promise<readonly Replica[]> {
     const jobId = submittedIdOf(unitId)
     const key = `${jobId} ${node}`
     const search =
       this.#searches.get(key) ??
       this.#search(jobId, node).finally(() => setTimeout(() => this.#searches.delete(key), CACHE_MS).unref())
     this.#searches.set(key, search)
-    return (await search).get(unitId)
+    return (await search).get(unitId) ?? []
   }
 
   /** Drops the cached searches. */
@@ -82,17 +85,20 @@ export class BackupFinder {
     this.#searches.clear()
   }
 
-  async #search(jobId: JobId, node: PeerId): Promise<ReadonlyMap<UnitId, Replica>> {
+  async #search(jobId: JobId, node: PeerId): Promise<Replicas> {
     const { host, controllers, likelyHolders } = this.#dependencies
     const living = await controllers.everyNode()
     const others = [...new Set([...likelyHolders(jobId), ...living])].filter((id) => id !== node && id !== host.self)
-    const replicas = new Map<UnitId, Replica>()
+    const replicas = new Map<UnitId, readonly Replica[]>()
     const read = async (response: Response, replica: PeerId): Promise<void> => {
       const { receipt, chain, unitIds, sizes } = backupListSchema.parse(await boundedJson(response, LIST_BYTES_MAX))
       if (!isChainTo(replica, chain ?? [{ holder: replica, receipt }], { jobId, node }, host.runtime.crypto)) return
       for (const [at, unitId] of unitIds.entries()) {
         const bytes = sizes?.[at] ?? 0
-        if (bytes >= (replicas.get(unitId)?.bytes ?? 0)) replicas.set(unitId, { node: replica, bytes })
+        const known = replicas.get(unitId) ?? []
+        if (bytes < (known[0]?.bytes ?? 0)) continue
+        const equals = known.filter((one) => one.bytes === bytes && one.node !== replica)
+        replicas.set(unitId, [{ node: replica, bytes }, ...equals])
       }
     }
     await controllers.askEach(others, `/result-backups/${jobId}?node=${node}`, read, { timeoutMs: ASK_TIMEOUT_MS })

@@ -52,13 +52,13 @@ export class BackupHandover {
     )
   }
 
-  /** Copies a backup to a node that stays, and keeps this node's copy. Throws if no node stores it. */
-  async send(backup: StoredBackup): Promise<void> {
+  /** Copies a backup to a node that stays and is not in `except`, and keeps this node's copy. Throws if none stores it. */
+  async send(backup: StoredBackup, except: readonly PeerId[] = []): Promise<void> {
     const { self, nodes, groups } = this.#dependencies.host
     const holders = nodes
       .list()
       .filter(({ id, state }) => id !== self && state === 'alive' && !groups.recovery?.retiring.has(id))
-      .filter((node) => node.id !== backup.node && !isEphemeral(node))
+      .filter((node) => node.id !== backup.node && !except.includes(node.id) && !isEphemeral(node))
       .sort((one, other) => compareAvailability(availabilityOf(one), availabilityOf(other)))
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
     for (const { id, name } of holders.slice(0, HOLDERS_TRIED_MAX))

@@ -57,6 +57,8 @@ interface Pending {
   readonly backup: PackedBackup
   /** Whether it may displace the only copies of older results. */
   readonly isLastResort?: boolean
+  /** The nodes that it must not go to. */
+  readonly except?: readonly PeerId[]
   triesCount: number
   dueMs: number
   /** Set while the backup is being sent. */
@@ -100,13 +102,17 @@ export class BackupSender {
   }
 
   /** Sends a backup in place of any earlier one of its unit, without retries. Throws if no node stores it. */
-  async sendNow(order: UnitOrder, backup: PackedBackup, { isLastResort = false } = {}): Promise<void> {
+  async sendNow(
+    order: UnitOrder,
+    backup: PackedBackup,
+    options: Pick<Pending, 'isLastResort' | 'except'> = {},
+  ): Promise<void> {
     for (const earlier of this.#pending) {
       if (earlier.order.unitId !== order.unitId) continue
       await earlier.sending
       this.#pending.delete(earlier)
     }
-    const pending: Pending = { order, backup, isLastResort, triesCount: 0, dueMs: Infinity }
+    const pending: Pending = { order, backup, ...options, triesCount: 0, dueMs: Infinity }
     this.#pending.add(pending)
     const delivery = this.#deliver([pending])
     pending.sending = delivery.catch(() => {})
@@ -214,6 +220,7 @@ export class BackupSender {
     const replicas = [...new Set([...extra, ...preferred, ...nodes.list().map(({ id }) => id)])].filter(
       (node) =>
         node !== self &&
+        !group.some(({ except }) => except?.includes(node)) &&
         !isEphemeral(nodes.get(node)) &&
         !groups?.recovery?.retiring.has(node) &&
         (nodes.get(node)?.state ?? 'alive') === 'alive',

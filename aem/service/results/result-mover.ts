@@ -11,12 +11,14 @@ import { cborRequest, ONLY_COPIES_COUNT_MAX, STALLED_MS } from './backup-offer.t
 import type { BackupSender } from './backup-sender.ts'
 
 const UNITS_AT_ONCE = 4
+/** How many nodes get a leaving node's results, so that they survive the loss of one. */
+const HOLDERS_COUNT = 2
 const JOBS_SHOWN_MAX = 5
 /** Stands for no limit, and keeps sums of sizes exact. */
 const WHOLE_BYTES = 2 ** 50
 
 interface ResultMoverDependencies {
-  readonly host: Pick<Host, 'self' | 'dataDir'>
+  readonly host: Pick<Host, 'self' | 'dataDir' | 'log'>
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf' | 'journals'>
   readonly sender: BackupSender
@@ -30,12 +32,17 @@ interface Move {
   readonly node: PeerId
   readonly unitId: UnitId
   readonly copy: () => Promise<void>
+  /** Sends a further copy to a node that is not among `holders`. */
+  readonly copyAgain: (holders: readonly PeerId[]) => Promise<void>
   readonly failure?: string | undefined
+  /** Whether the second copy has had its turn. */
+  readonly isRepeated?: boolean
 }
 
 /**
  * Copies the logs and results of all finished units to other nodes, whatever their size, before this one leaves. That
- * includes the backups that are the only copies of other nodes' results. The disk limit moves single units.
+ * includes the backups that are the only copies of other nodes' results. Each goes to two nodes if two can take it,
+ * but one is enough. The disk limit moves single units, to one node.
  */
 export class ResultMover {
   readonly #dependencies: ResultMoverDependencies
@@ -55,16 +62,22 @@ export class ResultMover {
       node: host.self,
       unitId,
       copy: () => this.#copy(unitId),
+      copyAgain: (holders) => this.#copyAgain(unitId, holders),
     }))
     const held = (await handover.listOnlyCopies()).map((backup): Move => ({
       ...backup,
       copy: () => handover.send(backup),
+      copyAgain: (holders) => handover.send(backup, holders),
     }))
     const pending = [...own, ...held].filter(({ unitId }) => !this.#tried.has(unitId))
-    if (!isDryRun && !this.#isMoving && pending.length > 0) void this.#copyAll(pending)
+    const single = pending.length > 0 ? [] : this.#listSingleCopies()
+    if (!isDryRun && !this.#isMoving) {
+      if (pending.length > 0) void this.#copyAll(pending)
+      else if (single.length > 0) void this.#repeatAll(single)
+    }
     const failed = [...this.#tried.values()].filter(({ failure }) => failure !== undefined)
     return {
-      pendingCount: Math.max(pending.length, Number(this.#isMoving)),
+      pendingCount: Math.max(pending.length, single.length, Number(this.#isMoving)),
       losses: describeLoss(failed.filter(({ node }) => node === host.self)),
       orphans: describeLoss(failed.filter(({ node }) => node !== host.self)),
     }
@@ -75,7 +88,7 @@ export class ResultMover {
     const unitIds = this.unitsIn(unitId)
     for (const id of unitIds) await this.#copy(id, { mayDisplace: true })
     this.#dependencies.finder.forget()
-    await this.#entrust(unitIds)
+    await this.#entrust(unitIds, 1)
   }
 
   /** Lists the units whose files are in a unit's directory, which can be an array's journal or hold merged elements. */
@@ -117,6 +130,45 @@ export class ResultMover {
     this.#isMoving = false
   }
 
+  /** Lists the moves that are due for a second copy. Those come last, so that they take no room from a first one. */
+  #listSingleCopies(): Move[] {
+    const { launcher, running } = this.#dependencies
+    if (running().some((unitId) => !launcher.orderOf(unitId)?.attached)) return []
+    return [...this.#tried.values()].filter(({ failure, isRepeated }) => failure === undefined && !isRepeated)
+  }
+
+  async #repeatAll(moves: readonly Move[]): Promise<void> {
+    const { host, finder } = this.#dependencies
+    const permits = new Semaphore(UNITS_AT_ONCE)
+    const failures = new Map<UnitId, unknown>()
+    const forEach = async (step: (move: Move) => Promise<void>): Promise<void> => {
+      finder.forget()
+      const attempt = (move: Move) => step(move).catch((error: unknown) => failures.set(move.unitId, error))
+      await Promise.all(moves.map((move) => permits.run(() => attempt(move))))
+    }
+    this.#isMoving = true
+    await forEach(async ({ node, unitId, copyAgain }) => {
+      const holders = await this.#requireHolders(node, unitId)
+      if (holders.length < HOLDERS_COUNT) await copyAgain(holders)
+    })
+    // A handover tells its holder by itself.
+    await forEach(async ({ node, unitId }) => {
+      if (node === host.self && !failures.has(unitId)) await this.#entrust([unitId], HOLDERS_COUNT)
+    })
+    // A dry run may have cleared the record meanwhile.
+    for (const move of moves)
+      if (this.#tried.has(move.unitId)) this.#tried.set(move.unitId, { ...move, isRepeated: true })
+    const [error] = failures.values()
+    if (failures.size > 0) host.log.warn({ count: failures.size, error }, 'some moved results have only one copy')
+    this.#isMoving = false
+  }
+
+  async #copyAgain(unitId: UnitId, holders: readonly PeerId[]): Promise<void> {
+    const { launcher, sender } = this.#dependencies
+    const order = launcher.orderOf(unitId)
+    if (order) await sender.sendNow(order, await packUnit(order, launcher, WHOLE_BYTES), { except: holders })
+  }
+
   async #copy(unitId: UnitId, { mayDisplace = false } = {}): Promise<void> {
     const { launcher, sender } = this.#dependencies
     const order = launcher.orderOf(unitId)
@@ -129,14 +181,16 @@ export class ResultMover {
   }
 
   async #confirm({ node, unitId }: Move): Promise<void> {
-    await (node === this.#dependencies.host.self ? this.#entrust([unitId]) : this.#requireHolder(node, unitId))
+    await (node === this.#dependencies.host.self ? this.#entrust([unitId], 1) : this.#requireHolders(node, unitId))
   }
 
-  /** Tells the holders of these units' backups that they are about to have the only copies. */
-  async #entrust(unitIds: readonly UnitId[]): Promise<void> {
+  /** Tells up to `count` holders of each unit's backup that they are about to have the only copies. */
+  async #entrust(unitIds: readonly UnitId[], count: number): Promise<void> {
     const { host, controllers } = this.#dependencies
-    const holders = await Promise.all(unitIds.map((unitId) => this.#requireHolder(host.self, unitId)))
-    for (const [holder, held] of Map.groupBy(unitIds, (_, at) => holders[at]!))
+    const holders = await Promise.all(unitIds.map((unitId) => this.#requireHolders(host.self, unitId)))
+    const chosen = holders.map((nodes) => nodes.slice(0, count))
+    for (const holder of new Set(chosen.flat())) {
+      const held = unitIds.filter((_, at) => chosen[at]!.includes(holder))
       while (held.length > 0) {
         const request = cborRequest({ unitIds: held.splice(0, ONLY_COPIES_COUNT_MAX) }, AbortSignal.timeout(STALLED_MS))
         const response = await controllers.ask(holder, '/result-backups/only', request).catch((thrown: unknown) => {
@@ -145,12 +199,13 @@ export class ResultMover {
         })
         await response?.body?.cancel()
       }
+    }
   }
 
-  async #requireHolder(node: PeerId, unitId: UnitId): Promise<PeerId> {
-    const holder = await this.#dependencies.finder.otherReplicaOf(node, unitId)
-    if (holder === undefined) throw new RoostError('DISK_FULL', 'no other machine has kept a backup')
-    return holder
+  async #requireHolders(node: PeerId, unitId: UnitId): Promise<PeerId[]> {
+    const holders = await this.#dependencies.finder.otherReplicasOf(node, unitId)
+    if (holders.length === 0) throw new RoostError('DISK_FULL', 'no other machine has kept a backup')
+    return holders
   }
 
   async #hasCopy(unitId: UnitId): Promise<boolean> {

@@ -1,0 +1,116 @@
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { decode } from 'cborg'
+import { expect, onTestFinished, test } from 'vitest'
+import { JournaledElement } from '../../../../aem/execution/runners/journaled-element.ts'
+import { BackupFinder } from '../../../../aem/service/results/backup-finder.ts'
+import { BackupHandover, handoverPart } from '../../../../aem/service/results/backup-handover.ts'
+import { BackupSender } from '../../../../aem/service/results/backup-sender.ts'
+import { BackupStore } from '../../../../aem/service/results/backup-store.ts'
+import { ResultMover } from '../../../../aem/service/results/result-mover.ts'
+import type { PeerId } from '../../../../overlay/index.ts'
+import { ManualEnv, peerIds } from '../../../overlay/descriptor/manual-env.ts'
+import { temporaryDirectory } from '../../execution/fixture.ts'
+
+const ids = peerIds(5) as PeerId[]
+const [worker, ...others] = ids as [PeerId, ...PeerId[]]
+const JOB = 'a'.repeat(26)
+const UNIT = `${JOB}.1.0`
+
+/** Nodes with real stores, of which those in `full` have no room. `worker` has the log of one finished unit. */
+function setUp(full: readonly PeerId[] = []) {
+  const grid = { up: ids, running: [] as string[] }
+  const order = { unitId: UNIT, jobId: JOB, controller: others[0], owner: others[0], outputs: [], count: 1 }
+  const record = { logBytes: [3, 0], changes: [], declared: [] }
+  const element = new JournaledElement(order as never, record as never, Buffer.from('out'))
+  const create = (self: PeerId) => {
+    const dataDir = temporaryDirectory()
+    if (self === worker) mkdirSync(join(dataDir, 'units', UNIT), { recursive: true })
+    const bytesMax = full.includes(self) ? 0 : 1e7
+    const store = new BackupStore(join(dataDir, 'backups'), { bytesMax, keepMs: 1_000, wallMs: () => 0 })
+    const host: any = {
+      ...{ self, dataDir, log: { warn() {} }, runtime: { crypto: new ManualEnv(self).crypto, wallMs: 0 } },
+      nodes: { list: () => grid.up.map((id) => ({ id, name: id, state: 'alive', attributes: {} })), get() {} },
+      groups: {},
+    }
+    const controllers: any = {
+      async ask(to: PeerId, path: string, { body }: { body: Uint8Array }) {
+        const [peer, message] = [nodes.get(to)!, decode(body)]
+        if (path === '/result-backups') await peer.store.put(self, message)
+        else if (path === '/result-backups/only') await peer.store.markOnlyCopies(self, message.unitIds)
+        else await peer.handover.receive(self, handoverPart(message, 'part'))
+        return new Response()
+      },
+      everyNode: async () => grid.up,
+      async askEach(asked: PeerId[], _path: string, read: (response: Response, id: PeerId) => Promise<void>) {
+        for (const id of asked) await read(Response.json(await nodes.get(id)!.finder.listOwn(JOB, worker)), id)
+      },
+    }
+    const launcher: any = {
+      orderOf: (id: string) => (id === UNIT ? order : {}),
+      journals: { unitsIn: () => [UNIT], find: () => element },
+    }
+    const finder = new BackupFinder({ host, controllers, store, likelyHolders: () => [] })
+    const handover = new BackupHandover({ host, controllers, store })
+    const sender = new BackupSender({ host, controllers, keepMs: 1_000 } as never)
+    onTestFinished(() => sender.stop())
+    const running = (): string[] => grid.running
+    const mover = new ResultMover({ host, controllers, launcher, sender, finder, handover, running })
+    return { store, finder, handover, mover }
+  }
+  const nodes: Map<PeerId, Parts> = new Map(ids.map((id) => [id, create(id)]))
+  const move = async (id: PeerId): Promise<void> => {
+    const { mover } = nodes.get(id)!
+    while ((await mover.move({ isDryRun: false })).pendingCount > 0) await setImmediate()
+    expect(await mover.move({ isDryRun: false })).toEqual({ pendingCount: 0, losses: [], orphans: [] })
+  }
+  const leave = async (id: PeerId): Promise<void> => {
+    await move(id)
+    grid.up = grid.up.filter((other) => other !== id)
+  }
+  /** Lists the nodes that are up and protect a copy. */
+  const holders = async (): Promise<PeerId[]> => {
+    const held = await Promise.all(grid.up.map((id) => nodes.get(id)!.handover.listOnlyCopies()))
+    return grid.up.filter((_, at) => held[at]!.length > 0)
+  }
+  return { grid, nodes, move, leave, holders }
+}
+
+interface Parts {
+  readonly store: BackupStore
+  readonly finder: BackupFinder
+  readonly handover: BackupHandover
+  readonly mover: ResultMover
+}
+
+test('results have two protected copies after their worker has left, and after a holder has', async () => {
+  const { grid, nodes, leave, holders } = setUp()
+  await leave(worker)
+  expect(await holders()).toHaveLength(2)
+  await leave((await holders())[0]!)
+  const [up, pair] = [grid.up, await holders()]
+  expect(pair).toHaveLength(2)
+  const { finder } = nodes.get(up.find((id) => !pair.includes(id))!)!
+  for (const [off, on] of [pair, pair.toReversed()]) {
+    grid.up = up.filter((id) => id !== off)
+    finder.forget()
+    expect(await finder.replicaOf(worker, UNIT)).toBe(on)
+  }
+})
+
+test('one copy is enough to leave', async () => {
+  const { leave, holders } = setUp(others.slice(1))
+  await leave(worker)
+  expect(await holders()).toEqual([others[0]])
+})
+
+test('second copies wait until no unit is left that needs room for its first', async () => {
+  const { grid, move, holders } = setUp()
+  grid.running = [`${'b'.repeat(26)}.1.0`]
+  await move(worker)
+  expect(await holders()).toHaveLength(1)
+  grid.running = []
+  await move(worker)
+  expect(await holders()).toHaveLength(2)
+})
