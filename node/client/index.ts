@@ -1,7 +1,7 @@
 export { findStream, type FindEvent, type FindQuery } from './find.ts'
 export { fetchFor, loadGuestClient, loadParentJob } from './daemon-fetch.ts'
 export { linesOf } from '../../lib/terminal/index.ts'
-export { keyringOf } from './keyring.ts'
+export { keyringOf, listVolumeKeys } from './keyring.ts'
 export { requestInvite } from './invite.ts'
 export { describeProcess, isSameProcess, type ProcessIdentity } from './process-identity.ts'
 export { fetchStatus, fetchSubmitNode, signAsUser, signerFor } from './sign.ts'

@@ -1,5 +1,5 @@
 import { readdir, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import type { Fetch, Keyring } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { fetchStatus } from './sign.ts'
@@ -8,6 +8,17 @@ const DIRECTORY = 'keys'
 /** Matches a name whose key file stays inside the keyring. */
 const FILE_NAME = /^[^/\0]*$/
 const KEY_FILE_BYTES_MAX = 1_024
+
+/** Lists the volumes that a user has keys for, in all grids, and returns the directory that holds those keys. */
+export async function listVolumeKeys(userDir: string): Promise<{ directory: string; volumes: string[] }> {
+  const directory = join(userDir, DIRECTORY)
+  const paths = await readdir(directory, { recursive: true }).catch((thrown: NodeJS.ErrnoException) => {
+    if (thrown.code === 'ENOENT') return []
+    throw thrown
+  })
+  const volumes = paths.filter((path) => path.endsWith('.key')).map((path) => basename(path, '.key'))
+  return { directory, volumes: [...new Set(volumes)].sort() }
+}
 
 /** Opens the user's keyring for the daemon's grid. Keys are files in the user's configuration directory. */
 export function keyringOf(userDir: string, fetch: Fetch, fingerprint?: string): Keyring {

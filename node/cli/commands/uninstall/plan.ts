@@ -1,6 +1,7 @@
 import { existsSync, globSync, lstatSync } from 'node:fs'
 import { dirname, isAbsolute, join } from 'node:path'
 import { RoostError } from '../../../../overlay/index.ts'
+import { listVolumeKeys } from '../../../client/index.ts'
 import { siblingsOf, stateDirOf } from '../../../config/index.ts'
 import { configDirectoryPath, contextDataRoots, hasGrid, homeDataRoots, shortHostName } from '../../../data/index.ts'
 import { membershipsOf } from '../../../keys/index.ts'
@@ -63,6 +64,7 @@ export async function planRemoval(session: Session, flags: Flags): Promise<Remov
       })
   decide(own, unasked)
   decide(common, shared ?? unasked)
+  await requireNoVolumeKeys([...common, (await session.settings()).userDir], paths)
   decide(chosen, 'you chose this directory, so it may hold other files; delete it yourself')
   const cache =
     env['XDG_CACHE_HOME'] && isAbsolute(env['XDG_CACHE_HOME'])
@@ -92,6 +94,23 @@ export async function planRemoval(session: Session, flags: Flags): Promise<Remov
   for (const change of setup.filter(reasonToKeep)) kept.push({ path: change.path, reason: reasonToKeep(change) ?? '' })
   const program = services.programFilesOf(installation).filter((path) => paths.includes(path))
   return { daemons, setup: setup.filter((change) => !reasonToKeep(change)), paths, program, kept }
+}
+
+/** Throws `CONFLICT` if deleting `paths` would delete keys of encrypted volumes, which the grid has no copy of. */
+export async function requireNoVolumeKeys(userDirs: readonly string[], paths: readonly string[]): Promise<void> {
+  for (const userDir of userDirs) {
+    if (!paths.some((path) => `${userDir}/`.startsWith(`${path}/`))) continue
+    const { directory, volumes } = await listVolumeKeys(userDir)
+    if (volumes.length > 0)
+      throw new RoostError(
+        'CONFLICT',
+        `this would delete what may be the only keys of encrypted volumes: ${volumes.join(', ')}`,
+        {
+          data: { volumes },
+          hint: `move ${directory} to a safe place, or delete it, and repeat this command; \`roost fs key VOLUME --take <FILE\` imports a key again`,
+        },
+      )
+  }
 }
 
 /** Sorts the user's directories: this machine's alone, those of all machines with this home, and unusual ones. */
