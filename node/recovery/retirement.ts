@@ -80,6 +80,7 @@ export class Retirement {
           )
     this.#checkPresence(survey, report)
     this.#checkFirstMachine(survey, report)
+    this.#checkLastAdmin(report)
     return report
   }
 
@@ -201,6 +202,17 @@ export class Retirement {
     else if (survey.reports.has(id)) this.#seenUp.add(id)
     else if (this.#seenUp.has(id))
       moving.push(`${name}, which has stopped answering (if it is lost for good, add --force)`)
+  }
+
+  /** `advance` refuses to revoke the last admin's only machine. Its owner may still take it out of the grid. */
+  #checkLastAdmin({ obstacles, warnings }: RetirementReport): void {
+    const { id, name } = this.#node
+    const { admin } = this.#parts.vo
+    if (id !== this.#parts.network.self || admin.keepsAdminMachine([id]) || !admin.keepsAdminMachine([])) return
+    const problem = `${name} is the last admin's only machine`
+    const remedy = 'appoint another admin first with `roost vo role MEMBER admin`'
+    if (!this.#isOwn) obstacles.push(`${problem}; ${remedy}`)
+    else warnings.push(`${problem}; without it, administering the grid takes \`roost vo recover FILE\` on another one`)
   }
 
   /** The first machine holds the grid's recovery key, and signs the certificates of the first release's daemons. */

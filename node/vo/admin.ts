@@ -301,15 +301,19 @@ export class VoAdmin {
     return isAffected ? [revocationOf(view, [authority])] : []
   }
 
-  /** Throws if this machine is a target and no admin would have one left, from which to administer. */
-  #requireAdminMachine(targets: readonly PeerId[]): void {
+  /** Returns whether an admin would still have a machine without these members and machines. */
+  keepsAdminMachine(targets: readonly PeerId[]): boolean {
     const view = this.#view
-    if (!targets.includes(this.#parts.self)) return
     const admins = view.admins.filter(({ member = '' }) => !targets.includes(member))
     const left = [...view.nodes.values()].filter(
       ({ id }) => !targets.includes(id) && view.standingOf('node', id) === 'active',
     )
-    if (!left.some(({ owners }) => admins.some(({ member }) => owners.has(member))))
+    return left.some(({ owners }) => admins.some(({ member }) => owners.has(member)))
+  }
+
+  /** Throws if this machine is a target and no admin would have one left, from which to administer. */
+  #requireAdminMachine(targets: readonly PeerId[]): void {
+    if (targets.includes(this.#parts.self) && !this.keepsAdminMachine(targets))
       throw new RoostError('CONFLICT', 'this would remove the only machine of the last admin', {
         hint: 'appoint another one first with `roost vo role MEMBER admin`',
       })

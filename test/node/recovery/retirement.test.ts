@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { DaemonRecovery } from '../../../node/recovery/index.ts'
+import { Retirement } from '../../../node/recovery/retirement.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import { peerIds } from '../../overlay/descriptor/manual-env.ts'
 
@@ -79,4 +80,25 @@ test.each([2, undefined])('waits for a machine in another cell whose number of r
   const { machine, advance } = retiring()
   machine.runningCount = count
   expect(await advance()).toBe('retiring')
+})
+
+test("a dry run reports the last admin's only machine: as an obstacle to `node rm`, and as a warning for `leave`", async () => {
+  const view = {
+    nodes: new Map([[self, { id: self, name: 'n1' }]]),
+    ...{ retiring: new Set(), rebuilds: [], ownerRebuilds: [], standingOf: () => 'active', isRetired: () => false },
+  }
+  const parts = {
+    vo: { roster: { view }, admin: { keepsAdminMachine: (targets: PeerId[]) => !targets.includes(self) } },
+    network: { self },
+    nodes: { list: () => [], get: () => undefined },
+    groups: {
+      recovery: { retiring: new Set(), obeyedOwnerOrders: [], reports: async () => [], unreplicated: () => [] },
+    },
+    workload: () => undefined,
+    outdated: () => [],
+  } as never
+  const named = [expect.stringContaining("is the last admin's only machine")]
+  expect(await new Retirement(parts, 'n1', new Set()).status()).toMatchObject({ obstacles: named })
+  const own = new Retirement(parts, self, new Set(), { isOwn: true })
+  expect(await own.status()).toMatchObject({ obstacles: [], warnings: named })
 })
