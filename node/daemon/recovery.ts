@@ -18,7 +18,7 @@ export function followRecoveryOrders(
 ): () => void {
   const follow = ({ rebuilds, ownerRebuilds, retiring, nodes, cordons }: RosterView): void => {
     groups.recovery.follow({ rebuilds, ownerRebuilds, retiring })
-    void lending.setDeparture('retirement', nodes.get(network.self)?.isLeaving === true)
+    void lending.setRetiring(nodes.get(network.self)?.isLeaving === true)
     maintenance.cordons = cordons
     const [isRetiring, cordon] = [retiring.has(network.self), cordons.get(network.self)]
     if (maintenance.isRetiring === isRetiring && maintenance.ownCordon === cordon) return

@@ -36,7 +36,6 @@ const STORE_SHARE = 0.8
 
 const DEPARTURE_REASONS = {
   shutdown: 'paused because its system is shutting down',
-  retirement: 'paused because its owner is taking it out of the grid',
   leave: 'paused because its daemon is leaving the grid',
 } as const
 type DepartureCause = keyof typeof DEPARTURE_REASONS
@@ -56,6 +55,7 @@ export class MachineLending implements Lending {
   readonly #mutex = new Mutex()
   #stored: StoredOffer = { offer: {} }
   #isDamaged = false
+  #isRetiring = false
   readonly #departures = new Set<DepartureCause>()
   /** When the owner's pause began, or the daemon started if that was later. */
   #pausedAtMs: number
@@ -128,6 +128,10 @@ export class MachineLending implements Lending {
     return { ...unmet, ...scope, isFlexible: moveAfterMs === undefined }
   }
 
+  get isRetiring(): boolean {
+    return this.#isRetiring
+  }
+
   get evictions(): Eviction[] {
     return this.#stored.evictions?.filter(({ untilMs }) => untilMs > this.#dependencies.runtime.wallMs) ?? []
   }
@@ -136,6 +140,7 @@ export class MachineLending implements Lending {
     const isFull = this.limits.diskBytes !== undefined && (this.jobs?.diskBytes ?? 0) >= this.disk.jobsBytes
     const { pause } = this
     if (pause && !pause.exempts) return pause.reason
+    if (this.#isRetiring) return 'its owner is taking it out of the grid'
     if (this.jobs?.isDiskFull?.()) return "the node's disk is full"
     return isFull ? 'the disk space that it lends is used up' : undefined
   }
@@ -210,6 +215,15 @@ export class MachineLending implements Lending {
     if (isOn) this.#departures.add(cause)
     else this.#departures.delete(cause)
     await this.check()
+  }
+
+  /** Starts or stops moving jobs away for `roost leave`. It is not stored. Never rejects. */
+  async setRetiring(isOn: boolean): Promise<void> {
+    if (isOn === this.#isRetiring) return
+    this.#isRetiring = isOn
+    await this.#mutex
+      .run(() => this.#apply())
+      .catch((error: unknown) => this.#dependencies.log.warn({ error }, 'failed to apply the offer'))
   }
 
   /** Samples the condition, and applies the start or end of a pause. */

@@ -80,6 +80,8 @@ export interface DiskShares {
 export interface Lending {
   readonly limits: OfferLimits
   readonly pause: Pause | undefined
+  /** Whether the owner is taking the machine out of the grid. Jobs move if they can, and otherwise finish here. */
+  readonly isRetiring?: boolean
   /** Why the machine accepts no new jobs: a pause, or a used-up disk limit. */
   readonly refusal: string | undefined
   readonly evictions?: readonly Eviction[]

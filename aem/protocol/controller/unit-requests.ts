@@ -18,6 +18,7 @@ import {
   SUBMIT_ACTION,
   volumeClaimName,
   type JobEventPayload,
+  BETTER_OFF_WAITING,
   type JobReply,
   type JobRequest,
   type JobView,
@@ -157,7 +158,7 @@ export class UnitRequests {
     const isWanted = (view: JobView): boolean =>
       view.units.some((unit) => unit.unitId === unitId && isUnitWanted(view, unit))
     if (pause && isWanted(job.view) && !(await this.#gainsByLeaving(job, from, pause)))
-      return { type: 'refused', reason: 'the job is better off waiting for the pause to end' }
+      return { type: 'refused', reason: BETTER_OFF_WAITING }
     const stop: Decision = (view) => {
       if (view.description.service) return replaced(view, reason, (unit) => unit.unitId === unitId)
       return isRequeue ? requeued(view, reason) : preempted(view, { by: from, reason })

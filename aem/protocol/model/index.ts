@@ -79,6 +79,7 @@ export {
   type JobRequest,
   type QueuePlace,
   type ReportedEvent,
+  BETTER_OFF_WAITING,
   placeQuery,
   queuePlace,
 } from './messages.ts'

@@ -54,6 +54,8 @@ export const LEAVING_COUNT_MAX = 256
 
 /** The upper limit for a queue entry's lifetime without a refresh, and for `notBeforeInMs`. */
 export const WAIT_MS_MAX = 24 * 3_600_000
+/** A controller's reason for declining a `unit-preempt` with `pause`. Do not reword it: workers compare it. */
+export const BETTER_OFF_WAITING = 'the job is better off waiting for the pause to end'
 
 /** A unit event as sent to the controller. It omits the order, which the controller can derive. */
 export type ReportedEvent = ReturnType<typeof reportedEvent>

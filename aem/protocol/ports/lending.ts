@@ -18,6 +18,8 @@ export interface LendingPort {
         readonly exempts?: string | undefined
       }
     | undefined
+  /** Whether the owner is taking the machine out of the grid. Units leave, unless that would cancel their jobs. */
+  readonly isRetiring?: boolean
   /** The longest grace period of a unit that must leave. Default: no limit. */
   readonly graceMsMax?: number
   /** Why no unit may start, if none may. */

@@ -10,6 +10,7 @@ import {
 } from '../ports/index.ts'
 import { askToPreempt, EVICTED } from './eviction.ts'
 import type { NodeResources } from './node-resources.ts'
+import { RETIRING, RetirementOffers } from './retirement-offers.ts'
 import { startOf, steadyMs, type UnitRecord } from './unit-record.ts'
 
 const REVIEW_MS = 1_000
@@ -54,12 +55,14 @@ export class Reclaimer {
   readonly #progress = new WeakMap<UnitRecord, Progress>()
   /** When each unit last offered to leave. */
   readonly #offeredMs = new WeakMap<UnitRecord, number>()
+  readonly #retirement: RetirementOffers
   readonly #mutex = new Mutex()
   #isWatching = false
 
   constructor(context: JobContext, ports: ReclaimerPorts) {
     this.#context = context
     this.#ports = ports
+    this.#retirement = new RetirementOffers(context, (origin) => ports.controllerOf(origin))
   }
 
   /** Takes over the units that the previous daemon run had suspended. */
@@ -113,11 +116,16 @@ export class Reclaimer {
     const { nowMs, wallMs, self } = this.#context.runtime
     const pause = pauseFor(lending, unit.order.owner)
     const eviction = lending.isEvicted?.(unit.order.jobId) ? 'was told by its owner to evict the job' : undefined
-    const overuse = eviction ?? (isExcess ? 'now lends less than its jobs request' : lending.overuseOf(unit.id))
+    const retirement = this.#retirement.review(unit, lending.isRetiring === true)
+    const overuse =
+      eviction ??
+      (isExcess ? 'now lends less than its jobs request' : lending.overuseOf(unit.id)) ??
+      (retirement === 'must-leave' ? RETIRING : undefined)
     const cause = overuse ?? (pause && `is ${pause.reason}`)
     if (cause === undefined) {
       this.#offerIfStarved(unit)
-      return this.#release(unit)
+      if (retirement === undefined) return this.#release(unit)
+      if (this.has(unit)) await this.#release(unit)
     }
     if (unit.order.isResumable) unit.finalCopyDueMs = nowMs + FINAL_COPY_MS
     // A unit that is over a measured limit could keep growing during a grace period.
@@ -126,6 +134,7 @@ export class Reclaimer {
       unit.killByMs = Math.min(unit.killByMs ?? Infinity, nowMs + graceMsMax)
       return
     }
+    if (cause === undefined) return
     const progress = this.#progressOf(unit)
     const reason = shorten(`${this.#context.nameOf(self)} ${cause}`)
     const isRunning = unit.status.phase === 'running'
@@ -263,7 +272,7 @@ export class Reclaimer {
 
   get #hasWork(): boolean {
     const { lending } = this.#ports
-    const hasTerms = lending.limits !== undefined || lending.pause !== undefined
+    const hasTerms = lending.limits !== undefined || lending.pause !== undefined || lending.isRetiring
     return this.#units.some((unit) => hasTerms || lending.isEvicted?.(unit.order.jobId) || this.has(unit))
   }
 

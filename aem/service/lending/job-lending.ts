@@ -161,6 +161,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     return this.#dependencies.lending.pause
   }
 
+  get isRetiring(): boolean {
+    return this.#dependencies.lending.isRetiring === true
+  }
+
   get graceMsMax(): number {
     return this.#dependencies.graceMsMax
   }

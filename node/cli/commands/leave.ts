@@ -61,6 +61,8 @@ async function moveEverything(session: Session, stallMs: number): Promise<readon
     session.output.progress(
       'moving data and jobs; if you interrupt this, repeat the command to finish, or add --cancel',
     )
+  if (report.runningCount > 0)
+    session.output.progress('jobs that may not be restarted finish here first; --force would cancel them')
   while (pendingOf(report).length > 0) {
     await waitUntilMoved(session, PATH, stallMs)
     report = await start()
@@ -71,7 +73,10 @@ async function moveEverything(session: Session, stallMs: number): Promise<readon
 async function listLosses(session: Session): Promise<readonly string[]> {
   const report = await get<RetirementReport>(session, PATH).catch(() => undefined)
   if (!report) return ['could not check what is lost']
-  return [...report.obstacles, ...report.moving.map((text) => `not moved: ${text}`), ...report.warnings]
+  const { obstacles, moving, runningCount, warnings } = report
+  const stopped =
+    runningCount > 0 ? [`stopped units: ${runningCount}; jobs that may not be restarted are cancelled`] : []
+  return [...obstacles, ...moving.map((text) => `not moved: ${text}`), ...stopped, ...warnings]
 }
 
 async function depart(session: Session, warnings: readonly string[]): Promise<void> {

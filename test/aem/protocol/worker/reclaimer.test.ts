@@ -102,6 +102,45 @@ describe('a departing node', () => {
   })
 })
 
+describe('a node whose owner takes it out of the grid', () => {
+  const RETIRING = { isRetiring: true, refusal: 'its owner is taking it out of the grid' }
+  const ONCE = { run: 'exit 0 in 200000', retry: { 'node-loss': 0 } }
+
+  test('moves the jobs that may restart, and lets the others finish', async () => {
+    const { grid, lender, start, change, active, run } = await lendingGrid()
+    const [once, movable] = [await start(ONCE), await start()]
+    await run(90_000)
+    await change(RETIRING)
+    await run(5_000)
+    expect(active()).toEqual([once])
+    expect(grid.view(movable)).toMatchObject({ state: 'queued', retried: NO_RETRIES })
+    await run(150_000)
+    expect(grid.view(once)).toMatchObject({ state: 'done', attempt: 1 })
+    expect(grid.services.get(lender)!.unevacuatedCount()).toBe(0)
+  })
+
+  test('evicts only the jobs that may restart if their controller is silent', async () => {
+    const { grid, origin, machine, start, change, run } = await lendingGrid()
+    const once = await start({ 'on-node-loss': 'wait' })
+    await start()
+    grid.crash(origin)
+    await change(RETIRING)
+    await run(60_000)
+    expect(machine.running.map(({ jobId }) => jobId)).toEqual([once])
+  })
+
+  test("keeps its owner's pause in force", async () => {
+    const { start, change, pauseFlexibly, resume, active, run } = await lendingGrid()
+    const once = await start(ONCE)
+    await pauseFlexibly()
+    await change(RETIRING)
+    await run(30_000)
+    expect(active()).toEqual([])
+    await resume()
+    expect(active()).toEqual([once])
+  })
+})
+
 test('a starved unit keeps running, and moves only once another node is free', async () => {
   const { grid, origin, start, change, active, run } = await lendingGrid({ hasExactSearch: true })
   const id = await start()
