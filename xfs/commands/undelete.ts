@@ -90,6 +90,11 @@ function hintFor(code: string, volume: string): string {
       `raise the quota with \`roost fs policy ${volume} --quota SIZE\`, or remove files, and try again; ` +
       'if you remove the current version, choose the earlier one with --list and --id'
     )
+  if (code === 'EPERM')
+    return (
+      'if its directory was deleted and the new one is open to more members, close that with ' +
+      '`roost fs chmod 700` or move it away, and try again; or restore a copy elsewhere with --to'
+    )
   if (code === 'EEXIST' || code === 'ENOTDIR') return 'move what is in the way, or choose a free path with --to'
   return 'remove the cause and try again; if you may only read the file, restore a copy elsewhere with --to'
 }

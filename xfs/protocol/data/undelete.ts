@@ -140,13 +140,11 @@ interface Restoration {
 }
 
 /** Restores entries, records the outcomes, and returns the files that have come back. */
-async function restore({ volume, top, target, result }: Restoration, entries: TrashEntry[]): Promise<RestoredFile[]> {
+async function restore(restoration: Restoration, entries: TrashEntry[]): Promise<RestoredFile[]> {
+  const { top, target, result } = restoration
   const files: RestoredFile[] = []
   for (const batch of batchesOf(entries)) {
-    const ids = batch.map(({ id }) => id)
-    const { outcomes } = await volume.execute('undeleted', { type: 'undelete', place: { path: top }, ids, ...target })
-    for (const [at, entry] of batch.entries()) {
-      const { code, aside: name } = outcomes[at] ?? {}
+    for (const { entry, code, aside: name } of await restoreBatch(restoration, batch)) {
       if (code !== undefined) {
         result.failures.push({ path: entry.path, code })
         continue
@@ -159,6 +157,25 @@ async function restore({ volume, top, target, result }: Restoration, entries: Tr
     }
   }
   return files
+}
+
+type Outcome = ReplyOf<'undeleted'>['outcomes'][number] & { readonly entry: TrashEntry }
+
+/** The leader refuses a whole batch if one entry would be exposed. The others are then restored without it. */
+async function restoreBatch(restoration: Restoration, batch: readonly TrashEntry[]): Promise<Outcome[]> {
+  const { volume, top, target } = restoration
+  try {
+    const ids = batch.map(({ id }) => id)
+    const { outcomes } = await volume.execute('undeleted', { type: 'undelete', place: { path: top }, ids, ...target })
+    return batch.map((entry, at) => ({ entry, ...outcomes[at] }))
+  } catch (thrown) {
+    if (asRoostError(thrown).code !== 'EPERM') throw thrown
+  }
+  const files = [...Map.groupBy(batch, ({ inode }) => inode).values()]
+  if (files.length === 1) return batch.map((entry) => ({ entry, code: 'EPERM' }))
+  const outcomes: Outcome[] = []
+  for (const links of files) outcomes.push(...(await restoreBatch(restoration, links)))
+  return outcomes
 }
 
 async function* journalMoves(

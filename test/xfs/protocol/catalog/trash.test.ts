@@ -117,6 +117,33 @@ describe.each([5, 6])('in format %i', (format) => {
   })
 })
 
+describe.each([5, 6])('in format %i, undelete of a private directory', (format) => {
+  const START = 'mkdir /out 700; mkdir /out/d; write /out/f /out/d/g /top; rm7 /out/f /out/d/g /out/d /out /top'
+
+  test('restores nothing into an open successor, and everything once that is closed', async () => {
+    const volume = await play(new History(format), `${START}; mkdir /out`)
+    const failures = ['/out/d', '/out/d/g', '/out/f'].map((path) => ({ path, code: 'EPERM' }))
+    const result = await volume.undelete('/', { sinceMs: 0 })
+    expect(result.failures.toSorted((one, other) => one.path.localeCompare(other.path))).toEqual(failures)
+    expect(result.restoredCount).toBe(1)
+    await play(volume, 'chmod 700 /out')
+    expect(await volume.undelete('/out')).toMatchObject({ restoredCount: 3, failures: [] })
+  })
+
+  test('does not take an open successor from the trash', async () => {
+    const volume = await play(new History(format), `${START}; mkdir /out; rm /out`)
+    expect(await volume.undelete('/out/f')).toMatchObject({ restoredCount: 0 })
+  })
+
+  test.each([
+    ['a private file', 'mkdir /out 700; write /out/f; chmod 600 /out/f; rm /out/f /out; mkdir /out'],
+    ['a file whose own directory was opened', 'mkdir /out 700; write /out/f; rm /out/f; chmod 755 /out'],
+  ])('restores %s', async (_, script) => {
+    const volume = await play(new History(format), script)
+    expect(await volume.undelete('/out')).toMatchObject({ restoredCount: 1, failures: [] })
+  })
+})
+
 test('a restored version is as closed as its file is now', async () => {
   const volume = await play(new History(), 'mkdir /private 700; mkdir /d; write /f /f /d/g /d/g; chmod 640 /f')
   await play(volume, 'mv /d /private/d; undelete /f; undelete /d/g; write /h /h; mv /h /private/h; undelete /h')

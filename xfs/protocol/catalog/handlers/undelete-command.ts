@@ -1,7 +1,7 @@
 import { RoostError } from '../../../../overlay/index.ts'
 import type { EntryName } from '../entry-names.ts'
 import { formatInUse, LINEAGE_FORMAT } from '../format.ts'
-import { canonicalPath, isAtOrBelow, Lineage, maySee } from '../history/index.ts'
+import { canonicalPath, isAtOrBelow, Lineage, maySee, wouldExpose } from '../history/index.ts'
 import type { CatalogReply } from '../messages.ts'
 import { namesOf, utf8Bytes } from '../path.ts'
 import { posixError } from '../posix.ts'
@@ -15,11 +15,14 @@ import { addLink, createInode, renameEntry } from './tree-commands.ts'
 const STEM_BYTES_MAX = 220
 
 /** Applies today's permissions. The leader does so alone, because replicas before 0.4 know only the recorded ones. */
-export function admitUndelete(state: CatalogState, { by, ids, place }: CommandOf<'undelete'>): void {
+export function admitUndelete(state: CatalogState, { by, ids, place, to }: CommandOf<'undelete'>): void {
   const [lineage, member] = [new Lineage(state), state.peers.find(by) ?? -1]
-  for (const trashed of ids.flatMap((id) => state.trash.get(id) ?? [])) {
+  const batch = ids.flatMap((id) => state.trash.get(id) ?? [])
+  for (const trashed of batch) {
     const access = lineage.accessOf(trashed, member)
     if (access !== 'unchanged') throw posixError(access === 'hidden' ? 'ENOENT' : 'EACCES', place.path)
+    if (!to && wouldExpose({ state, lineage, by: member, batch }, trashed))
+      throw posixError('EPERM', place.path, 'a directory there is open to more members than the deleted one was')
   }
 }
 

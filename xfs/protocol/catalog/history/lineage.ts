@@ -60,6 +60,18 @@ export class Lineage {
       .filter((directory) => !mayUse(this.#tree.inode(directory), STRANGER, 'enter'))
   }
 
+  /** Returns the last permissions of the directories that were above an entry or its file, and have been deleted. */
+  deletedDirectoriesOver(trashed: Trashed): Permissions[] {
+    const directories = this.#directoriesOver(trashed)
+    const deleted = directories.filter((directory) => typeof directory === 'object')
+    // Followed by path, a new directory would pass for the one that it has replaced.
+    if (trashed.directory === undefined)
+      for (let end = trashed.path.indexOf('/', 1); end > 0; end = trashed.path.indexOf('/', end + 1))
+        for (const { trashed: one } of this.#trash.at(trashed.path.slice(0, end)))
+          if (one.inode.type === 'directory' && one.groupMs >= trashed.groupMs) deleted.push(one)
+    return [...deleted.map(({ inode }) => inode), ...(directories.includes(undefined) ? (trashed.guards ?? []) : [])]
+  }
+
   /** Returns the path of the SQLite database, live or deleted, after which an entry is named. */
   databaseOf({ path, inode }: Trashed): string | undefined {
     const database = inode.type === 'file' ? JOURNAL.exec(path)?.[1] : undefined
