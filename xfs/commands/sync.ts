@@ -32,6 +32,8 @@ export interface MirrorOptions extends LimitOptions {
   readonly force?: true
   readonly dryRun?: true
   readonly verbose?: true
+  /** Copies permissions even if that widens access to existing entries of a volume. */
+  readonly archive?: true
 }
 
 /** A filter option and its value. Their order on the command line matters. */
@@ -39,8 +41,6 @@ export type FilterOption = readonly [name: 'exclude' | 'include' | 'exclude-from
 
 export interface SyncOptions extends MirrorOptions {
   readonly checksum?: true
-  /** Copies modes even if that widens access to existing entries of a volume. */
-  readonly archive?: true
   readonly filters?: readonly FilterOption[]
 }
 
@@ -71,7 +71,7 @@ export async function sync(
     const parts = to.tree instanceof LocalTree && entry.type === 'file' && !options.dryRun ? to.tree.parts : undefined
     await parts?.scanBeside(top.path)
     const comparison = options.checksum ? 'contents' : 'time'
-    const rules: CopyRules = { ...mirror.rules, comparison, isExcluded, widens: options.archive === true }
+    const rules: CopyRules = { ...mirror.rules, comparison, isExcluded }
     const placeAgain = async (): Promise<Placement[]> => [
       await place({ source: entry, relative }, to, { dryRun: true }),
     ]
@@ -155,6 +155,7 @@ class Mirror {
     this.rules = {
       replaces: options.delete || options.force ? 'trees' : 'entries',
       isMirror: true,
+      widens: options.archive === true,
       deletes: options.delete === true,
       isDryRun: options.dryRun === true,
       onChange: (change, path, entry) => this.#report(change, path, entry),
@@ -178,7 +179,7 @@ class Mirror {
         ? `, ${sizeText(totals.bytes)} copied`
         : ''
     this.#output.progress(`checked ${countText(totals.filesCount, 'file')}: ${changes}${outcome}`)
-    tally.reportStricter('`roost fs chmod`, or sync with -a')
+    tally.reportStricter('`roost fs chmod`, or run this again with -a')
     failures.requireNone()
   }
 

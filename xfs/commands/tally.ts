@@ -13,6 +13,7 @@ export class Tally {
   #filesCount = 0
   #skippedCount = 0
   #stricterCount = 0
+  #lostListsCount = 0
   #bytes = 0
   #expectedBytes = 0
   #hasSingleCopy = false
@@ -77,12 +78,18 @@ export class Tally {
     this.#stricterCount++
   }
 
-  /** Says how many entries have kept stricter permissions, if any. `remedy` is how to widen them. */
+  lostLists(): void {
+    this.#lostListsCount++
+  }
+
+  /** Says how many entries have stricter permissions than their sources, if any. `remedy` is how to widen them. */
   reportStricter(remedy = '`roost fs chmod`'): void {
-    const count = this.#stricterCount
-    if (count === 0) return
-    const entries = count === 1 ? '1 entry' : `${count} entries`
-    this.warn(`kept the volume's stricter permissions on ${entries}; to widen them, use ${remedy}`)
+    const [kept, lost] = [this.#stricterCount, this.#lostListsCount].map((count) =>
+      count === 0 ? undefined : `${count} ${count === 1 ? 'entry' : 'entries'}`,
+    )
+    if (kept) this.warn(`kept the volume's stricter permissions on ${kept}; to widen them, use ${remedy}`)
+    if (lost)
+      this.warn(`left out the rights of the source's group or ACL on ${lost}; to copy those, use \`roost fs cp -a\``)
   }
 
   warn(text: string): void {

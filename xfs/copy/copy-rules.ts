@@ -18,7 +18,7 @@ export interface CopyRules {
   readonly isMirror?: boolean
   /** Also copies owners, groups, attributes and ACLs. */
   readonly isExtended?: boolean
-  /** Lets a source's mode give other members more access to an existing entry of a volume. `isExtended` implies it. */
+  /** Lets a source give other members more access to an existing entry of a volume. Default: `isExtended`. */
   readonly widens?: boolean
   /** Deletes what the source does not have, once everything has been copied. */
   readonly deletes?: boolean
@@ -40,5 +40,7 @@ interface CopyTally {
   skip(path: string): void
   /** Reports an entry that keeps stricter permissions than its source has. */
   keptStricter?(): void
+  /** Reports an entry that loses rights, because it does not get the group or ACL that they were meant for. */
+  lostLists?(): void
   warn(text: string): void
 }

@@ -1,8 +1,11 @@
+import { posix } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { RoostError } from '../../overlay/index.ts'
 import { below, HardLinks, runConcurrently } from '../protocol/index.ts'
 import type { CopyRules } from './copy-rules.ts'
 import { Deletion } from './deletion.ts'
 import { MountOverlap } from './mount-overlap.ts'
+import { modeWithoutLists, narrowedTo } from './narrowing.ts'
 import { requireUtf8 } from './raw-names.ts'
 import {
   inheritAccess,
@@ -61,6 +64,8 @@ export class TreeCopy {
   readonly #hardLinks: HardLinks<Promise<FirstCopy | undefined>>
   /** The source inode that each destination file with several names stands for. */
   readonly #claims = new HardLinks<TreeEntry['inode']>()
+  /** The directory that holds the top of the copy, if `#dropsLists`. */
+  #above: TreeEntry | undefined
   #hasExtraneous = false
   #hasUnlisted = false
 
@@ -80,6 +85,7 @@ export class TreeCopy {
     if (this.#topPaths.has(top.path) || top.path.endsWith('/.') || this.#topPaths.has(top.path.replace(/[^/]*$/, '.')))
       this.#hardLinks.clear()
     this.#topPaths.add(top.path)
+    if (this.#dropsLists) this.#above = await this.#to.find(posix.dirname(top.path))
     if (top.source.type !== 'directory') return this.#copyEntry(top)
     await runConcurrently(this.#walk(top), this.#copier.concurrency)
     if (!this.#rules.deletes || !this.#hasExtraneous) return
@@ -152,6 +158,7 @@ export class TreeCopy {
   async #open(item: Item): Promise<OpenDirectory> {
     const { source, path, existing, parent, isNamed } = item
     const { isDryRun, isExtended = false } = this.#rules
+    const limited = this.#limited(item, { isReported: true })
     let copy = existing?.type === 'directory' ? existing : undefined
     if (!copy) {
       const replaced = isNamed ? undefined : existing
@@ -159,27 +166,43 @@ export class TreeCopy {
       if (!isDryRun) {
         await this.#beginChange(parent)
         if (replaced) await this.#to.remove(replaced)
-        copy = await this.#to.makeDirectory(path, initialMode(this.#to, source, isExtended))
+        copy = await this.#to.makeDirectory(path, initialMode(this.#to, limited, isExtended))
       }
       this.#rules.onChange?.(existing ? 'update' : 'create', item.relative, source)
     }
     if (parent) parent.pendingCount++
-    return { ...item, source: this.#limited(item, { isReported: true }), copy, pendingCount: 1 }
+    return { ...item, source: limited, copy, pendingCount: 1 }
+  }
+
+  /** Whether modes are mirrored from one volume to another, or within one, without their groups and ACLs. */
+  get #dropsLists(): boolean {
+    const { isMirror = false, isExtended } = this.#rules
+    return isMirror && !isExtended && this.#copier.from.volume !== undefined && this.#to.volume !== undefined
   }
 
   /** Returns the entry of a volume whose permissions limit those of the copy, if there is one. */
   #limitOf({ source, existing }: Item): TreeEntry | undefined {
-    if (this.#to.volume === undefined || this.#rules.isExtended || source.type === 'link') return undefined
+    if (this.#to.volume === undefined || source.type === 'link') return undefined
     return existing?.type === source.type ? existing : undefined
   }
 
-  /** Returns the source with the mode that its copy may have. */
+  /** Returns the source with the permissions that its copy may have. */
   #limited(item: Item, { isReported = false } = {}): TreeEntry {
-    const [{ source }, limit] = [item, this.#limitOf(item)]
-    if (!limit || this.#rules.widens) return source
-    const mode = keptMode(source, limit, this.#rules.isMirror)
-    if (isReported && (source.mode & ~mode & 0o077) !== 0) this.#rules.tally.keptStricter?.()
-    return { ...source, mode }
+    const { isExtended, isMirror, widens = isExtended, tally } = this.#rules
+    const limit = this.#limitOf(item)
+    let { source } = item
+    if (this.#dropsLists && source.type !== 'link') {
+      const mode = modeWithoutLists(source, limit, item.parent ? item.parent.copy : this.#above)
+      if (isReported && mode !== source.mode) tally.lostLists?.()
+      source = { ...source, mode }
+    }
+    if (!limit || widens) return source
+    const kept = isExtended ? narrowedTo(source, limit) : { ...source, mode: keptMode(source, limit, isMirror) }
+    const isStricter = isExtended
+      ? !isDeepStrictEqual(permissionsOf(source), permissionsOf(kept))
+      : (source.mode & ~kept.mode & 0o077) !== 0
+    if (isReported && isStricter) tally.keptStricter?.()
+    return kept
   }
 
   async #beginChange(directory: OpenDirectory | undefined): Promise<void> {
@@ -250,6 +273,10 @@ export class TreeCopy {
   }
 
   async #link(item: Item, first: FirstCopy): Promise<void> {
+    // The link replaces a file that may be closed to more members than the first copy is.
+    const isLimited = !isDeepStrictEqual(permissionsOf(item.source), permissionsOf(this.#limited(item)))
+    const copy = isLimited && this.#limitOf(item) ? await this.#to.find(first.path) : undefined
+    if (copy) await this.#setMetadata(this.#limited({ ...item, source: copy }, { isReported: true }), copy)
     try {
       await this.#place(item, (path) => this.#to.makeHardLink(first.path, path))
     } catch (thrown) {
@@ -268,7 +295,7 @@ export class TreeCopy {
       return { path, inode: existing.inode }
     }
     const create: Create = async (at) => {
-      const replaced = at === path ? undefined : this.#limitOf(item)
+      const replaced = at === path || this.#rules.isExtended ? undefined : this.#limitOf(item)
       const mode = replaced ? 0o600 : initialMode(this.#to, source, this.#rules.isExtended === true)
       let copy = await (source.type === 'link'
         ? this.#to.makeLink(at, source.target ?? '')
@@ -359,4 +386,8 @@ export class TreeCopy {
     if (parent) parent.isIncomplete = true
     this.#rules.failures.add(this.#copier.from.describe(source.path), thrown)
   }
+}
+
+function permissionsOf({ mode, owner, group, members = {}, defaults }: TreeEntry): object {
+  return { mode, owner, group, members, defaults }
 }

@@ -144,6 +144,7 @@ export function registerSnapshots(fs: Command, context: CommandContext): void {
     .argument('<volume>', 'volume name')
     .argument('<name>', 'snapshot name')
     .argument('[paths...]', 'paths in the volume to restore (default: everything)')
+    .option('-a, --archive', 'restore permissions even if that opens existing entries to more members')
     .action(async (volume: string, name: string, paths: string[], options: MirrorOptions) =>
       (await import('../sync.ts')).restoreSnapshot(context, { volume: volumeName(volume), name, paths }, options),
     )

@@ -59,6 +59,12 @@ function groupRights({ mode, members }: DefaultAccess): number {
   return Object.keys(members).length === 0 ? (mode >> 3) & 7 : (members[GROUP] ?? 0)
 }
 
+/** Limits the group and others to the rights that every member had under a group and an ACL. */
+export function commonMode(mode: number, members: MemberRights = {}): number {
+  const common = Object.values(members).reduce((bits, entry) => bits & entry, mode & (mode >> 3) & 7)
+  return (mode & ~0o077) | (common << 3) | common
+}
+
 export type Access = Pick<Inode, 'mode' | 'members' | 'defaults' | 'group'>
 type NumberedChange = Omit<AccessChange, 'member'> & { readonly member?: number }
 

@@ -1,4 +1,4 @@
-export { ACCESS_COUNT_MAX, accessChangesFor, withoutStrayMask } from './access.ts'
+export { ACCESS_COUNT_MAX, accessChangesFor, commonMode, withoutStrayMask } from './access.ts'
 export { ARCHIVED_COUNT_MAX, type ArchiveEntry } from './archive-messages.ts'
 export { receiptsIn, type Receipts } from './fence.ts'
 export { SUBTREE_NUMBERS_COUNT, SUBTREE_TYPES, type SubtreePage } from './subtree.ts'
