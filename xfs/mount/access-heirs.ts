@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util'
-import { FILE_TYPE, type HiddenAccess } from '../protocol/index.ts'
+import { commonMode, FILE_TYPE, type HiddenAccess } from '../protocol/index.ts'
 import type { FileTable } from './files/index.ts'
 import { errnoOf } from './fuse/index.ts'
+import { Lookalikes } from './lookalikes.ts'
 import { RecentMap, writable, type Inode, type Name, type Session } from './session/index.ts'
 
 /**
@@ -19,7 +20,12 @@ const REFUSALS: ReadonlySet<string | undefined> = new Set(['EPERM', 'EACCES'])
 export class AccessHeirs {
   readonly #session: Session
   readonly #files: FileTable
-  /** The files that this mount has created and not renamed since, with the original whose name they took, or 0. */
+  readonly #lookalikes: Lookalikes
+  /** The file that a thread was reading when it created each file. */
+  readonly #createdFrom = new RecentMap<number, { readonly id: number; readonly thread: number }>(REMEMBERED_COUNT_MAX)
+  /** The entries whose original has been found. Later changes to their rights must stand. */
+  readonly #matched = new RecentMap<number, true>(REMEMBERED_COUNT_MAX)
+  /** The entries that this mount has created and not renamed since, with the original whose name they took, or 0. */
   readonly #created = new RecentMap<number, number>(REMEMBERED_COUNT_MAX)
   /** The file that each thread has last opened for reading. */
   readonly #read = new RecentMap<number, number>(REMEMBERED_COUNT_MAX)
@@ -33,13 +39,16 @@ export class AccessHeirs {
   constructor(session: Session, files: FileTable) {
     this.#session = session
     this.#files = files
+    this.#lookalikes = new Lookalikes(session.cache)
   }
 
   noteRead(id: number, thread: number): void {
     this.#read.set(thread, id)
+    this.#noteOpened(id)
   }
 
   noteDirectoryMade(id: number, mode: number, thread: number): void {
+    this.#created.set(id, 0)
     if ((mode & 0o077) === 0) this.#made.set(thread, id)
     else this.#made.delete(thread)
   }
@@ -48,6 +57,7 @@ export class AccessHeirs {
     const made = this.#made.get(thread)
     this.#made.delete(thread)
     if (made !== undefined && made !== id) this.#listedAfter.set(made, id)
+    this.#noteOpened(id)
   }
 
   noteRenamed(id: number, name: Name, thread: number): void {
@@ -62,6 +72,8 @@ export class AccessHeirs {
     // The umask may have removed bits, and a default ACL may have added some for the group.
     const isCopied = original && shownModes(original).some((shown) => (mode & ~shown & 0o007) === 0)
     this.#created.set(heir.id, isCopied ? original.id : 0)
+    const read = this.#files.get(this.#read.get(thread) ?? 0)
+    if (read) this.#createdFrom.set(heir.id, { id: read.inode.id, thread })
     if (!isCopied) return
     const allowed = await this.#inherit(heir, original, mode)
     if (allowed !== (heir.stat.mode & 0o7777)) await this.#setMode(heir, allowed)
@@ -74,16 +86,21 @@ export class AccessHeirs {
     const predecessor = this.#session.cache.get(this.#created.get(heir.id) ?? 0)
     if (predecessor?.stat.linksCount && shownModes(predecessor).includes(mode))
       return this.#inherit(heir, predecessor, mode, { isChmod: true })
-    const original = this.#files.get(this.#read.get(thread) ?? 0)?.inode
-    if (!original || original === heir || !this.#files.get(heir.id)?.writersCount) return mode
-    const shown = shownModes(original)
-    // vim gives its swap file the read bits of the original.
-    const isCopied = shown.some((one) => mode === one || mode === ((one & 0o044) | 0o600))
-    // Asking about every file would slow down `cp -a`, so this trusts a group that has the same rights as others.
-    const isGroupSpecial = ((mode >> 3) & 7) !== (mode & 7)
-    return isCopied && (isGroupSpecial || shown.length > 1)
-      ? this.#inherit(heir, original, mode, { isChmod: true })
-      : mode
+    const open = this.#files.get(heir.id)?.writersCount ? this.#files.get(this.#read.get(thread) ?? 0) : undefined
+    // gzip closes the original before it sets the mode.
+    const from = this.#createdFrom.get(heir.id)
+    const closed = from?.thread === thread ? this.#session.cache.get(from.id) : undefined
+    const original = [open?.inode, closed].find((one) => one && one !== heir && isCopiedMode(one, mode))
+    if (!original) return this.#inheritFromLookalike(heir, mode)
+    this.#createdFrom.delete(heir.id)
+    return this.#inherit(heir, original, mode, { isChmod: true })
+  }
+
+  /** Handles an entry that is created with its original's mode and then gets its time, like a directory in `rsync -a`. */
+  async afterTimeSet(heir: Inode): Promise<void> {
+    const mode = this.#files.statOf(heir).mode & 0o7777
+    const allowed = await this.#inheritFromLookalike(heir, mode)
+    if (allowed !== (this.#files.statOf(heir).mode & 0o7777)) await this.#setMode(heir, allowed)
   }
 
   /** Handles a new file that replaces one with the same mode, as in `sed -i`. */
@@ -100,9 +117,30 @@ export class AccessHeirs {
   /** `cp -a` makes a private directory, lists the original, copies its entries, and then sets its time and its mode. */
   async #beforeDirectoryChmod(heir: Inode, mode: number): Promise<number> {
     const original = this.#session.cache.get(this.#listedAfter.get(heir.id) ?? 0)
-    if (original?.stat.modifiedMs !== heir.stat.modifiedMs || !shownModes(original).includes(mode)) return mode
+    if (original?.stat.modifiedMs !== heir.stat.modifiedMs || !shownModes(original).includes(mode))
+      return this.#inheritFromLookalike(heir, mode)
     this.#listedAfter.delete(heir.id)
     return this.#inherit(heir, original, mode, { isChmod: true })
+  }
+
+  #noteOpened(id: number): void {
+    const inode = this.#session.cache.get(id)
+    if (inode && isGroupSpecial(inode.stat.mode)) this.#lookalikes.noteOpened(inode)
+  }
+
+  /** Returns the mode to set. If the possible originals differ in their rights, it has only those that everyone had. */
+  async #inheritFromLookalike(heir: Inode, mode: number): Promise<number> {
+    if (!isGroupSpecial(mode) || this.#created.get(heir.id) === undefined || this.#matched.get(heir.id)) return mode
+    const stat = this.#files.statOf(heir)
+    const originals = this.#lookalikes.originalsOf(heir, { ...stat, mode: (stat.mode & FILE_TYPE.mask) | mode })
+    const all = originals.length > 1 ? await Promise.all(originals.map((one) => this.#accessOf(one))) : []
+    const known = all.filter((access) => access !== undefined)
+    const original = originals.find((_, at) => all.length === 0 || all[at])
+    if (!original) return mode
+    if (known.every((access) => isDeepStrictEqual(access, known[0]))) return this.#inherit(heir, original, mode)
+    const path = this.#session.cache.pathOf(heir)
+    this.#session.log(`${path} may be a copy of several entries, so it has only the rights that everyone had`)
+    return known.reduce((common, { members }) => commonMode(common, members), mode)
   }
 
   /**
@@ -118,6 +156,7 @@ export class AccessHeirs {
     const session = this.#session
     const [wanted, actual] = await Promise.all([this.#accessOf(original), this.#accessOf(heir)])
     if (!wanted || !actual) return copiedMode
+    this.#matched.set(heir.id, true)
     const mode = currentMode(original, copiedMode)
     // A mode that was not set explicitly may match by chance, and then stays as on a local disk.
     if (isDeepStrictEqual(wanted, actual)) return isChmod ? mode : copiedMode
@@ -136,7 +175,7 @@ export class AccessHeirs {
     }
     const [path, from] = [heir, original].map((inode) => session.cache.pathOf(inode))
     session.log(`${path} could not get the group and ACL of ${from}, so it has only the rights that everyone had`)
-    return commonMode(mode, wanted)
+    return commonMode(mode, wanted.members)
   }
 
   /** Returns undefined if the file is gone, or the catalog is too old to tell. */
@@ -171,6 +210,18 @@ function isFile({ stat }: Inode): boolean {
   return (stat.mode & FILE_TYPE.mask) === FILE_TYPE.file
 }
 
+/** Asking about every file would slow down `cp -a`, so a group that has the same rights as others is trusted. */
+function isGroupSpecial(mode: number): boolean {
+  return ((mode >> 3) & 7) !== (mode & 7)
+}
+
+function isCopiedMode(original: Inode, mode: number): boolean {
+  const shown = shownModes(original)
+  // vim gives its swap file the read bits of the original.
+  const isCopied = shown.some((one) => mode === one || mode === ((one & 0o044) | 0o600))
+  return isCopied && (isGroupSpecial(mode) || shown.length > 1)
+}
+
 /** Returns the modes that a program may have seen: the current one, and one that another client has just changed. */
 function shownModes({ stat, former }: Inode): number[] {
   const isRecent = former !== undefined && performance.now() - former.untilMs < FORMER_MODE_MS
@@ -182,10 +233,4 @@ function currentMode(original: Inode, copied: number): number {
   const [current = 0, former] = shownModes(original)
   if (copied !== former) return copied & (current | ~0o077)
   return current & (copied | (copied & 0o070 ? ~0o007 : ~0o077))
-}
-
-/** Limits the group and others to the rights that every member had under a group and an ACL. */
-function commonMode(mode: number, { members }: HiddenAccess): number {
-  const common = Object.values(members).reduce((rights, entry) => rights & entry, mode & (mode >> 3) & 7)
-  return (mode & ~0o077) | (common << 3) | common
 }

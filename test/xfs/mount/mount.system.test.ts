@@ -13,7 +13,7 @@ import { until } from '../../support/machine.ts'
 
 /** Runs real programs on the volume `v`, which is mounted on `a` through daemon 1 and on `b` through daemon 2. */
 
-const hasTools = ['fio', 'sqlite3', 'make', 'cc', 'python3'].every(
+const hasTools = ['fio', 'sqlite3', 'make', 'cc', 'python3', 'rsync'].every(
   (name) => spawnSync(name, ['--version']).status === 0,
 )
 
@@ -102,6 +102,20 @@ def code(call, *args):
       done
       fs acl v:/trees/into/acl | grep -c :$member:; rights fresh`)
     expect(output).toMatch(/^2\n\[\d+, None, None\]$/)
+  })
+
+  test('keeps the groups of what gzip and rsync -a copy', async () => {
+    const output = await sh(String.raw`
+      member=12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe
+      fs group v many $member >&2; fs group v few $member >&2; fs mkdir v:/tools; fs chgrp many v:/tools; cd a/tools
+      mkdir -p d/sub d/open; echo x | tee d/f d/sub/g d/open/f >&2; touch -r d/f d/open/f
+      chmod 640 d/f d/open/f; chmod 750 d d/sub d/open; sync -f .
+      fs chgrp few v:/tools/d{,/f,/sub}; cd ../../b/tools
+      rsync -a d/ copy/; gzip d/f; sync -f .
+      for name in d/f.gz copy copy/{f,sub,open,open/f}; do
+        fs --json stat v:/tools/$name | python3 -c "import json, sys; e = json.load(sys.stdin); print('%o' % e['mode'], e['group'])"
+      done`)
+    expect(output.split('\n')).toEqual(['640 few', '750 few', '640 few', '750 few', '750 many', '640 many'])
   })
 
   test('refuses to copy files onto themselves through the mount', async () => {

@@ -1,0 +1,45 @@
+import { FILE_TYPE, type Stat } from '../protocol/index.ts'
+import { RecentMap, type Inode, type Session } from './session/index.ts'
+
+const REMEMBERED_COUNT_MAX = 20_000
+/** How many entries that look the same are remembered. Each costs a request when a copy appears. */
+const ALIKE_COUNT_MAX = 16
+/** The name under which rsync writes a file. */
+const TEMPORARY_NAME = /^\.(.+)\.\w{6}$/s
+/** rsync shortens a long name to make room for its suffix. */
+const NAME_CHARS_MAX = 48
+
+/** Finds the original of a copy by its mode, time, size and name, if another process has read it, as in `rsync -a`. */
+export class Lookalikes {
+  readonly #cache: Session['cache']
+  readonly #opened = new RecentMap<string, readonly number[]>(REMEMBERED_COUNT_MAX)
+
+  constructor(cache: Session['cache']) {
+    this.#cache = cache
+  }
+
+  noteOpened(inode: Inode): void {
+    for (const key of this.#keysOf(inode, inode.stat)) {
+      const others = (this.#opened.get(key) ?? []).filter((id) => id !== inode.id)
+      this.#opened.set(key, [...others, inode.id].slice(-ALIKE_COUNT_MAX))
+    }
+  }
+
+  /** Returns the opened entries that best match a copy with these attributes. */
+  originalsOf(copy: Inode, stat: Stat): Inode[] {
+    const matches = this.#keysOf(copy, stat).map((key) =>
+      (this.#opened.get(key) ?? []).flatMap((id) => (id === copy.id ? [] : (this.#cache.get(id) ?? []))),
+    )
+    return matches.find((originals) => originals.length > 0) ?? []
+  }
+
+  /** Returns the more specific key first. The top directory of a copy may have another name than its original. */
+  #keysOf({ name }: Inode, { mode, modifiedMs, sizeBytes }: Stat): string[] {
+    if (!name) return []
+    if ((mode & FILE_TYPE.mask) === FILE_TYPE.directory)
+      return [`${mode}/${modifiedMs}/${name.path}`, `${mode}/${modifiedMs}`]
+    const stem = (TEMPORARY_NAME.exec(name.path)?.[1] ?? name.path).replace(/^\./, '').slice(0, NAME_CHARS_MAX)
+    const key = `${mode}/${modifiedMs}/${sizeBytes}/${stem}`
+    return [`${key}/${this.#cache.get(name.at)?.name?.path ?? ''}`, key]
+  }
+}
