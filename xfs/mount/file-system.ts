@@ -6,6 +6,7 @@ import { AccessHeirs } from './access-heirs.ts'
 import { STATUS_NAME, type MountStatus } from './control/index.ts'
 import { extendedAttributes } from './extended-attributes.ts'
 import { Descriptions, DirectoryLocks, FileTable, LockTable, type OpenFile } from './files/index.ts'
+import { isWriteProtected } from './foreign-files.ts'
 import {
   attributesReply,
   entryReply,
@@ -43,6 +44,8 @@ export interface Ownership {
   readonly gid: number
   /** Record and show the accounts of other local users, instead of ignoring `chown`. */
   readonly isShared: boolean
+  /** The account that appears to own the files that only another member can write to. */
+  readonly foreignUid?: number | undefined
 }
 
 /** Implements the kernel's requests for one directory of a volume. */
@@ -185,6 +188,7 @@ export class FileSystem {
           mode: await this.#heirs.beforeChmod(inode, wanted.mode, header.pid),
         }
         if (Object.keys(wanted).length > 0) await this.#namespace.setMetadata(inode, { ...wanted, ...limited })
+        if (wanted.modifiedMs !== undefined) await this.#heirs.afterTimeSet(inode)
         return attributesReply(this.#attributesOf(inode, this.#files.replacedAt(node)))
       },
       readlink: async (_, { node, pid }) => {
@@ -391,7 +395,8 @@ export class FileSystem {
     const stat = replaced?.stat ?? this.#files.statOf(inode)
     const { mode, linksCount, sizeBytes, modifiedMs, changedMs, accessedMs = modifiedMs, device = 0 } = stat
     const own = this.#ownership
-    const { uid = own.uid, gid = own.gid } = own.isShared ? stat : own
+    const shownUid = isWriteProtected(stat) ? (own.foreignUid ?? own.uid) : own.uid
+    const { uid = shownUid, gid = own.gid } = own.isShared ? stat : {}
     const validMs = this.#session.validMs(inode)
     const isNameUncached = (mode & FILE_TYPE.mask) === FILE_TYPE.link
     return {

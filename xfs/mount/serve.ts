@@ -3,6 +3,7 @@ import { asRoostError } from '../../overlay/index.ts'
 import { OFFLINE_WARNING, posixError, ROOT, type MountedVolume } from '../protocol/index.ts'
 import { attach, detach, passFence, type MountOrder, type MountStatus } from './control/index.ts'
 import { FileSystem, type Ownership } from './file-system.ts'
+import { foreignUid } from './foreign-files.ts'
 import { answer, openDevice } from './fuse/index.ts'
 import { isDirectory } from './namespace.ts'
 import {
@@ -45,7 +46,7 @@ export async function serveMount(options: ServeOptions): Promise<MountStatus> {
       allowsOthers: ownership.isShared || ownership.uid !== process.getuid?.(),
     }),
   )
-  const fileSystem = new FileSystem(session, device, root, ownership)
+  const fileSystem = new FileSystem(session, device, root, { ...ownership, foreignUid: foreignUid() })
   keepUnsaved = () => fileSystem.keepUnsaved('the job lost its lease')
   const onError = (thrown: unknown): void => log(asRoostError(thrown).message)
   const timer = setInterval(() => fileSystem.tick(), TICK_MS)

@@ -198,3 +198,17 @@ test('a scan over a slow link needs few round trips, and a repeated lookup gets 
   for (const path of ['0', '99']) volume.fixture.execute({ type: 'remove', place: { path }, isDirectory: true })
   expect([await exists('99'), await exists('0')]).toEqual([false, false])
 })
+
+test.each([
+  ['644', 65_534],
+  ['600', 65_534],
+  ['664', 0],
+  ['604', 0],
+])("shows another member's file of mode %s with user id %i", async (mode, uid) => {
+  const volume = new MemoryVolume()
+  volume.put('/f', 'text')
+  volume.fixture.execute({ type: 'set', place: { path: '/f' }, mode: Number.parseInt(mode, 8) })
+  const uidFor = async (member?: string): Promise<number> =>
+    (await (await volume.mount(member)).call('lookup', 1, { name: 'f' })).readUInt32LE(108)
+  expect([await uidFor(), await uidFor(OTHER)]).toEqual([0, uid])
+})

@@ -108,7 +108,9 @@ export class MemoryVolume {
       },
     })
     const kernel = { forgetAttributes() {}, async forgetContents() {} }
-    return new MemoryMount(new FileSystem(session, kernel, root, { uid: 0, gid: 0, isShared: true }))
+    return new MemoryMount(
+      new FileSystem(session, kernel, root, { uid: 0, gid: 0, isShared: true, foreignUid: 65_534 }),
+    )
   }
 
   #store(parts: string, body: Uint8Array): unknown {
