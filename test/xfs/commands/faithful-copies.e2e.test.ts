@@ -223,6 +223,55 @@ test('sync says how many stricter modes it has kept, and widens them with -a', a
   expect(await entryOf('w', '/closed/f')).toMatchObject({ mode: 0o664 })
 })
 
+test('snap restore opens existing entries to more members only with -a', async () => {
+  sh('mkdir -p shut/d; cd shut; echo old | tee mode group acl tight first; ln first second; chmod -R u=rwX,go=rX .')
+  const run = async (...commands: string[]): Promise<void> => {
+    for (const command of commands) await fs(command)
+  }
+  await run('mk shut', 'sync shut/ shut:/', `group shut lab ${ANN}`, `group shut pi ${ANN}`, 'chgrp lab shut:/group')
+  await run('chmod 640 shut:/group shut:/tight', 'snap make shut s', 'rm shut:/first', 'chgrp pi shut:/group')
+  await run('chmod go= shut:/mode shut:/d shut:/second', `acl shut:/acl user:${ANN}:- mask::r`, 'chmod 666 shut:/tight')
+  const names = ['mode', 'd', 'second', 'group', 'acl', 'tight']
+  const modes = (): Promise<number[]> =>
+    Promise.all(names.map(async (name) => (await entryOf('shut', `/${name}`)).mode))
+  expect((await machine.run('fs', 'snap', 'restore', 'shut', 's')).stderr).toMatch(/stricter permissions.*-a\n$/)
+  expect(await modes()).toEqual([0o600, 0o700, 0o600, 0o600, 0o644, 0o640])
+  expect(await entryOf('shut', '/acl')).toMatchObject({ members: { [ANN]: 0 } })
+  await fs('snap restore -a shut s')
+  expect(await modes()).toEqual([0o644, 0o755, 0o644, 0o640, 0o644, 0o640])
+})
+
+test.each(['sync', 'sync -a'])('%s does not hand the rights of one group to another', async (command) => {
+  const top = `v:/groups-${command.replace(' ', '')}`
+  for (const line of [`group v lab ${ANN}`, `group v pi ${ANN}`, `mkdir ${top}`, `chgrp lab ${top}`]) await fs(line)
+  for (const line of [`mkdir -p ${top}/d/sub`, `touch ${top}/d/f ${top}/d/same`, `chmod -R o= ${top}/d`]) await fs(line)
+  await fs(`chgrp pi ${top}/d/f ${top}/d/sub`)
+  for (let round = 0; round < 2; round++) {
+    const { stderr } = await machine.run('fs', ...command.split(' '), `${top}/d/`, `${top}/copy`)
+    expect(stderr).toContain('group or ACL on 2 entries')
+    for (const [name, mode] of Object.entries({ f: 0o600, sub: 0o700, same: 0o640 }))
+      expect(await entryOf('v', `${top.slice(2)}/copy/${name}`)).toMatchObject({ mode, group: 'lab' })
+  }
+})
+
+test.each(['mv', 'cp -a'])('%s does not give a file to a group that has other members', async (command) => {
+  const { owner } = await entryOf('v', '/')
+  for (const line of [`group v team ${owner}`, `group w team ${ANN}`, 'touch v:/team', 'chgrp team v:/team'])
+    await fs(line)
+  await fs('chmod 640 v:/team')
+  await expect(fs(`${command} v:/team w:/team`)).rejects.toThrow('group team has other members')
+  await expect(entryOf('w', '/team')).rejects.toMatchObject({ code: 'ENOENT' })
+  for (const line of ['chmod 644 v:/team', `${command} v:/team w:/team`, 'rm w:/team']) await fs(line)
+})
+
+test('import warns if a group has more members than in the archive', async () => {
+  const { owner } = await entryOf('v', '/')
+  for (const line of [`group v crew ${owner}`, `group x crew ${ANN}`, 'mkdir v:/crew', 'touch v:/crew/f'])
+    await fs(line)
+  for (const line of ['chgrp -R crew v:/crew', 'export v:/crew crew.tar']) await fs(line)
+  expect((await machine.run('fs', 'import', 'crew.tar', 'x:/crew')).stderr).toContain('group crew has members')
+})
+
 test('chgrp gives the group the rights of others in an ACL that has no entry for it, and keeps the mask', async () => {
   const aclOf = async (path: string): Promise<string[]> => (await fs(`acl x:/${path}`)).files[0].entries
   await fs(`group x lab ${ANN}`)

@@ -259,8 +259,15 @@ class Import {
   async #createGroup(records: ReadonlyMap<string, Buffer>): Promise<void> {
     const { grid, volume } = this.#tree
     const group = groupIn(records)
-    if (!group || (await grid.get<{ groups: string[] }>(`/volumes/${volume}/groups`)).groups.includes(group.name))
+    if (!group) return
+    if ((await grid.get<{ groups: string[] }>(`/volumes/${volume}/groups`)).groups.includes(group.name)) {
+      const { members } = await grid.get<{ members: string[] }>(`/volumes/${volume}/groups/${group.name}`)
+      if (members.some((member) => !group.members.includes(member)))
+        this.#tally.warn(
+          `group ${group.name} has members in volume ${volume} that it lacks in the archive; they get its rights too`,
+        )
       return
+    }
     await grid
       .send(volume, 'PATCH', `/volumes/${volume}/groups/${group.name}`, { given: group.members })
       .catch((cause: unknown) => {

@@ -1,9 +1,15 @@
 import { asRoostError, RoostError } from '../../../../overlay/index.ts'
-import { copiedMode } from '../../../copy/index.ts'
+import { copiedMode, groupRightsOf } from '../../../copy/index.ts'
 import type { Member, VolumeSession } from '../../../protocol/index.ts'
 import type { Files } from '../../files.ts'
 import { readMetadata, writeMetadata, type FileMetadata } from '../../trees/index.ts'
 import type { OpenedFile, Site, SiteEntry, SiteMetadata, WriteOptions } from './site.ts'
+
+/** How a group differs from the one with the same name in the source's volume. */
+interface GroupDifference {
+  readonly hasMore: boolean
+  readonly hasFewer: boolean
+}
 
 /** A volume, accessed on behalf of one member. */
 export class VolumeSite implements Site {
@@ -12,7 +18,7 @@ export class VolumeSite implements Site {
   readonly #files: Files
   readonly volume: string
   readonly #member: Member
-  readonly #groups = new Map<string, Promise<void>>()
+  readonly #groups = new Map<string, Promise<GroupDifference>>()
 
   constructor(files: Files, volume: string, member: Member) {
     this.#files = files
@@ -89,21 +95,45 @@ export class VolumeSite implements Site {
     await writeMetadata(this.#session, named, { mode: wanted, modifiedMs, extended })
   }
 
-  /** Reads an entry's owner, group, attributes and ACLs from another volume, and creates its group here if necessary. */
+  /**
+   * Reads an entry's owner, group, attributes and ACLs from another volume, and creates its group here if necessary.
+   * Throws `EPERM` if the group has other members here, who would gain rights.
+   */
   async adoptMetadata(from: VolumeSite, path: string, isLink: boolean): Promise<FileMetadata['extended']> {
-    const { extended } = await readMetadata(from.#session, { path, isLink })
+    const { mode = 0, extended } = await readMetadata(from.#session, { path, isLink })
     const name = extended?.group
     if (name === undefined) return extended
     if (!this.#groups.has(name)) this.#groups.set(name, this.#copyGroup(from, name))
-    await this.#groups.get(name)
+    const { hasMore, hasFewer } = await this.#groups.get(name)!
+    const [ofGroup, ofOthers] = [groupRightsOf({ mode, members: extended?.members }), mode & 7]
+    if ((hasMore && ofGroup & ~ofOthers) || (hasFewer && ofOthers & ~ofGroup))
+      throw new RoostError(
+        'EPERM',
+        `group ${name} has other members in volume ${this.volume}, who would gain access to ${from.volume}:${path}`,
+        { hint: 'compare the groups with `roost fs group`, or choose another group first with `roost fs chgrp`' },
+      )
     return extended
   }
 
-  async #copyGroup(from: VolumeSite, name: string): Promise<void> {
-    const has = async (site: VolumeSite): Promise<boolean> =>
-      (await site.#session.query('groups', { type: 'groups' })).names.includes(name)
-    if ((await has(this)) || !(await has(from))) return
-    const { members } = await from.#session.query('group', { type: 'group', name })
+  async #copyGroup(from: VolumeSite, name: string): Promise<GroupDifference> {
+    const [here, there] = await Promise.all([this.#membersOf(name), from.#membersOf(name)])
+    if (here.length === 0) {
+      if (there.length > 0) await this.#createGroup(name, there)
+      return { hasMore: false, hasFewer: false }
+    }
+    // The volumes' owners and the member who copies have access anyway.
+    const owners = await Promise.all([this, from].map(async (site) => (await site.#session.known()).owner))
+    const exceeds = (one: readonly string[], other: readonly string[]): boolean =>
+      one.some((member) => !other.includes(member) && !owners.includes(member) && member !== this.#member.id)
+    return { hasMore: exceeds(here, there), hasFewer: exceeds(there, here) }
+  }
+
+  async #membersOf(name: string): Promise<readonly string[]> {
+    const { names } = await this.#session.query('groups', { type: 'groups' })
+    return names.includes(name) ? (await this.#session.query('group', { type: 'group', name })).members : []
+  }
+
+  async #createGroup(name: string, members: readonly string[]): Promise<void> {
     await this.#session
       .execute('done', { type: 'set-group', name, given: members, gone: [] })
       .catch((cause: unknown) => {
