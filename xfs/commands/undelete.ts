@@ -8,6 +8,7 @@ import { GridFiles } from './grid-files.ts'
 import { gridPath, textOf, volumeOrPath, type GridPath } from './grid-path.ts'
 import { parseRetentionMs } from './quantities.ts'
 
+const REFUSAL_TEXT = 'it would be open to more members than before, or would displace an entry that is not yours'
 const JOURNAL_HINT = '; restore an SQLite journal by its own name before you open its database'
 
 export interface UndeleteOptions {
@@ -74,7 +75,9 @@ function report({ output }: CommandContext, location: GridPath, result: Undelete
     output.progress(`the trash has ${countText(otherCount, 'other path')} there; see --list, --since and --overwritten`)
   if (mayBeIncomplete)
     output.progress('files may be missing: some that were deleted at about that time have left the trash', 'warning')
-  const [first, ...others] = failures.map(({ path, code }) => posixError(code as PosixCode, shown(path)))
+  const [first, ...others] = failures.map(({ path, code }) =>
+    posixError(code as PosixCode, shown(path), code === 'EPERM' ? REFUSAL_TEXT : undefined),
+  )
   if (!first) return output.document(result)
   for (const { message, code } of others) output.progress(`cannot restore ${message} (${code})`, 'warning')
   const hasJournal = failures.some(({ path }) => databaseOfJournal(path) !== undefined)
