@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { FILE_TYPE, type Stat } from '../protocol/index.ts'
 
 /**
@@ -7,10 +7,13 @@ import { FILE_TYPE, type Stat } from '../protocol/index.ts'
  */
 
 const NOBODY = 65_534
+const UID_MAP = '/proc/self/uid_map'
 
 /** Returns the account for such files, or undefined if this user namespace lacks it. They could then not be removed. */
 export function foreignUid(): number | undefined {
-  const ranges = readFileSync('/proc/self/uid_map', 'utf8').trim().split('\n')
+  // A kernel without user namespaces has no map.
+  if (!existsSync(UID_MAP)) return NOBODY
+  const ranges = readFileSync(UID_MAP, 'utf8').trim().split('\n')
   const isMapped = ranges.some((range) => {
     const [first = 0, , count = 0] = range.trim().split(/\s+/).map(Number)
     return first <= NOBODY && NOBODY < first + count
