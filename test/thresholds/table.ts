@@ -150,6 +150,7 @@ export const OUT_OF_REACH: readonly (readonly [place: string, test: string | und
   ['aem/data/folders/chunking.ts LARGE_FROM_BYTES', undefined],
   ['aem/data/folders/transfer.ts MISSING_COUNT_MAX', undefined],
   ['aem/data/results/entries.ts ENTRIES_COUNT_MAX', undefined],
+  ['aem/execution/resume/moment.ts BUSY_COUNT_MAX', undefined],
   ['aem/execution/runners/journal-file.ts PAGE_COUNT', undefined],
   ['aem/execution/runners/runner-pool.ts JOURNAL_BYTES_MAX', undefined],
   ['aem/service/results/backup-receiver.ts ARRIVALS_COUNT_MAX', undefined],

@@ -17,22 +17,24 @@ import {
 import type { ResultEntry } from '../../data/results/index.ts'
 import { CLOCK_TICK_MS, contentsOf, differenceOf, openWithin } from '../results/index.ts'
 import { listHome, shownName } from './home.ts'
+import { atOneMoment, statsOf, type Change, type Moment } from './moment.ts'
 import type { OpenFiles } from './open-files.ts'
 
 /**
  * Turns what a unit wrote into the entries of a folder snapshot. New and changed entries are below `WRITTEN`, and each
  * deleted input is an empty file below `DELETED`. A temporary home directory is below `TEMPORARY`, which 0.3 ignores.
  *
- * The unit keeps running meanwhile. A file that it has open for writing, or changes during the read, replaces its
- * earlier version only if it starts with that version, as a log does. Without an earlier version, it waits one round.
- * The same test applies to the files that a killed unit wrote last, if they have an earlier version.
+ * All files are from one moment, although the unit keeps running. A file that it has open for writing, or changes during
+ * the read, is sound only if it starts with its earlier version, as a log does. Without an earlier version, it waits one
+ * round. The same test applies to the files that a killed unit wrote last, if they have an earlier version. If any file
+ * is not sound, the whole earlier capture stays, because a program's files refer to each other.
  */
 export const WRITTEN = 'written'
 export const DELETED = 'deleted'
 export const TEMPORARY = 'tmp'
 
-/** How often a file is read before it counts as unsettled. Small state files are rewritten often, but quickly. */
-const TRIES_COUNT = 3
+/** How many moments of a running unit are tried. Small state files are rewritten often, but quickly. */
+const TRIES_COUNT = 6
 /** If a program may have saved its state on TERM, a file counts as truncated only below this share of its earlier size. */
 const TRUNCATED_SHARE = 0.9
 
@@ -50,7 +52,7 @@ export interface Capture {
   readonly entries: readonly Entry[]
   /** When the capture started, by the file system's clock. */
   readonly atMs: number
-  /** The files whose current version was left out because the unit was writing it. */
+  /** The files that the unit was writing, and whose current version was thus left out. */
   readonly unsettled: readonly string[]
 }
 
@@ -70,57 +72,61 @@ interface CaptureOptions {
 
 type Sandbox = Parameters<typeof differenceOf>[0] & { readonly tmp: string }
 
-/** A directory of the unit, and the top-level name under which a snapshot holds its files. */
-interface Area {
-  readonly root: string
-  readonly top: typeof WRITTEN | typeof TEMPORARY
+export interface CaptureResult extends Capture {
+  /** Whether these are the entries of the earlier capture, or none, because of the unsettled files. */
+  readonly isStale: boolean
+  /** Explains what cannot be saved. */
+  readonly skipped: readonly string[]
 }
 
-/** Stores the changed chunks of a sandbox. `skipped` explains what cannot be saved. Throws if the files exceed a limit. */
-export async function captureChanges(
-  sandbox: Sandbox,
-  options: CaptureOptions,
-): Promise<Capture & { readonly skipped: readonly string[] }> {
+/** The outcome of reading the files of one moment. */
+interface Reading {
+  readonly entries: readonly Entry[]
+  readonly skipped: readonly string[]
+  readonly unsettled: readonly Change[]
+  /** Whether the entries are what the unit's files were at some moment. */
+  readonly isWhole: boolean
+}
+
+/** Stores the changed chunks of a sandbox. Throws if the files exceed a limit. */
+export async function captureChanges(sandbox: Sandbox, options: CaptureOptions): Promise<CaptureResult> {
+  const { earlier, openFiles } = options
   const atMs = Date.now()
-  const changes = await listChanges(sandbox, options)
-  const work = await captureArea({ root: sandbox.work, top: WRITTEN }, changes, options)
-  if (options.only) return { ...work, atMs }
-  const { kept, skipped } = await listHome(sandbox.tmp, options.bytesMax - bytesOf(changes))
-  const home = await captureArea({ root: sandbox.tmp, top: TEMPORARY }, kept, options)
-  return {
-    entries: [...work.entries, ...home.entries],
-    atMs,
-    unsettled: [...work.unsettled, ...home.unsettled],
-    skipped: [...work.skipped, ...skipped, ...home.skipped],
+  let tooLargeInHome: readonly string[] = []
+  const list = async (): Promise<Change[]> => {
+    const written = await listChanges(sandbox, options)
+    const home = options.only ? undefined : await listHome(sandbox.tmp, options.bytesMax - bytesOf(written))
+    tooLargeInHome = home?.skipped ?? []
+    return [
+      ...written.map((entry) => ({ path: `${WRITTEN}/${entry.name}`, root: sandbox.work, entry })),
+      ...(home?.kept ?? []).map((entry) => ({ path: `${TEMPORARY}/${entry.name}`, root: sandbox.tmp, entry })),
+    ]
+  }
+  const reader = new FileReader(options)
+  const reading = openFiles ? await readRunning(list, reader) : await reader.readAll(await list())
+  const unsettled = [...new Set(reading.unsettled.map(labelOf))]
+  if (!reading.isWhole)
+    return { entries: earlier?.entries ?? [], atMs: earlier?.atMs ?? 0, unsettled, isStale: true, skipped: [] }
+  return { entries: reading.entries, atMs, unsettled, isStale: false, skipped: [...reading.skipped, ...tooLargeInHome] }
+}
+
+async function readRunning(list: () => Promise<Change[]>, reader: FileReader): Promise<Reading> {
+  const read = async ({ changes, moved }: Moment): Promise<Reading> =>
+    moved.length > 0 ? { entries: [], skipped: [], unsettled: moved, isWhole: false } : reader.readAll(changes)
+  let busy: readonly Change[] = []
+  for (let triesCount = 1; ; triesCount++) {
+    const reading = await atOneMoment(list, busy, read)
+    if (reading.isWhole || triesCount === TRIES_COUNT) return reading
+    busy = [...busy, ...reading.unsettled]
   }
 }
 
-async function captureArea(
-  area: Area,
-  changes: readonly ResultEntry[],
-  options: CaptureOptions,
-): Promise<Omit<Capture, 'atMs'> & { readonly skipped: readonly string[] }> {
-  const { kill, earlier } = options
-  const doubtfulFromMs =
-    kill && earlier ? (kill.atMs ?? (await lastWriteMs(area.root, changes))) - kill.withinMs : Infinity
-  const reader = new FileReader(area, options, doubtfulFromMs)
-  const tree = new Map<string, Entry>()
-  const skipped: string[] = []
-  let isIncomplete = false
-  for (const change of changes) {
-    const entry = change.type === 'file' ? await reader.read(change) : entryOf(area, change)
-    if (typeof entry === 'object') add(tree, entry)
-    else if (entry !== undefined) skipped.push(`${labelOf(area, change.name)} (${entry})`)
-    isIncomplete ||= change.type === 'file' && typeof entry !== 'object'
-  }
-  // The missing file may be the successor of one that the program has already removed.
-  if (isIncomplete && options.openFiles)
-    for (const entry of earlier?.entries ?? []) if (entry.path.startsWith(area.top)) add(tree, entry)
-  return { entries: [...tree.values()], unsettled: reader.unsettled, skipped }
+function isInHome({ path }: Change): boolean {
+  return path.startsWith(`${TEMPORARY}/`)
 }
 
-function labelOf({ top }: Area, name: string): string {
-  return top === TEMPORARY ? shownName(name) : name
+function labelOf(change: Change): string {
+  return isInHome(change) ? shownName(change.entry.name) : change.entry.name
 }
 
 function bytesOf(changes: readonly ResultEntry[]): number {
@@ -142,10 +148,10 @@ async function listChanges(sandbox: Sandbox, { only, bytesMax }: CaptureOptions)
   return changes
 }
 
-async function lastWriteMs(work: string, changes: readonly ResultEntry[]): Promise<number> {
+async function lastWriteMs(changes: readonly Change[]): Promise<number> {
   let lastMs = 0
-  for (const { type, name } of changes) {
-    const stats = type === 'file' && (await lstat(join(work, name)).catch(() => undefined))
+  for (const { root, entry } of changes) {
+    const stats = entry.type === 'file' && (await lstat(join(root, entry.name)).catch(() => undefined))
     if (stats) lastMs = Math.max(lastMs, Math.min(stats.mtimeMs, stats.ctimeMs))
   }
   return lastMs
@@ -157,8 +163,8 @@ export function tooLarge(bytes: number, bytesMax: number): RoostError {
 }
 
 /** Returns the entry for a change without content, or the reason why it cannot be saved. */
-function entryOf({ top }: Area, change: Exclude<ResultEntry, { type: 'file' }>): Entry | string | undefined {
-  const common = { path: `${top}/${change.name}`, mode: 0o600, mtimeMs: 0 }
+function entryOf(path: string, change: Exclude<ResultEntry, { type: 'file' }>): Entry | string | undefined {
+  const common = { path, mode: 0o600, mtimeMs: 0 }
   if (change.type === 'directory') return { ...common, type: 'directory', mode: change.mode }
   if (change.type === 'link') return { ...common, type: 'link', target: change.target }
   if (change.type === 'deleted')
@@ -175,49 +181,77 @@ function add(tree: Map<string, Entry>, entry: Entry): void {
 }
 
 class FileReader {
-  readonly unsettled: string[] = []
-  readonly #area: Area
   readonly #options: CaptureOptions
   readonly #earlier = new Map<string, FileEntry>()
+  /** The sound versions that earlier tries have read. */
+  readonly #read = new Map<string, { readonly entry: FileEntry; readonly ctimeMs: number }>()
   readonly #unsettledBefore: ReadonlySet<string>
   readonly #stored: Set<string>
   readonly #slice = new TimeSlice()
   /** Files written since then may have been cut short by a kill. */
-  readonly #doubtfulFromMs: number
+  #doubtfulFromMs = Infinity
 
-  constructor(area: Area, options: CaptureOptions, doubtfulFromMs: number) {
-    this.#doubtfulFromMs = doubtfulFromMs
-    this.#area = area
+  constructor(options: CaptureOptions) {
     this.#options = options
     for (const entry of options.earlier?.entries ?? []) if (entry.type === 'file') this.#earlier.set(entry.path, entry)
     this.#unsettledBefore = new Set(options.earlier?.unsettled)
     this.#stored = new Set([...this.#earlier.values()].flatMap(({ chunks }) => chunks))
   }
 
-  /** Returns the newest sound version of a file, if there is one, or the reason why it cannot be read. */
-  async read(change: ResultEntry): Promise<FileEntry | string | undefined> {
-    const earlier = this.#earlier.get(`${this.#area.top}/${change.name}`)
-    for (let tries = 0; tries < TRIES_COUNT; tries++) {
+  async readAll(changes: readonly Change[]): Promise<Reading> {
+    const { kill, earlier } = this.#options
+    if (kill && earlier) this.#doubtfulFromMs = (kill.atMs ?? (await lastWriteMs(changes))) - kill.withinMs
+    const tree = new Map<string, Entry>()
+    const skipped: string[] = []
+    const unsettled: Change[] = []
+    for (const change of changes) {
       if (this.#slice.isOver) await this.#slice.next()
-      let fd: number
-      try {
-        fd = openWithin(this.#area.root, change.name)
-      } catch (thrown) {
-        return asRoostError(thrown).message
-      }
-      const entry = await this.#readSound(fd, change, earlier).finally(() => closeSync(fd))
-      if (entry) return entry
+      const { path, entry: listed } = change
+      const entry = listed.type === 'file' ? await this.#readFile(change, listed) : entryOf(path, listed)
+      if (typeof entry === 'object') add(tree, entry)
+      else if (entry !== undefined) skipped.push(`${labelOf(change)} (${entry})`)
+      else if (listed.type === 'file') unsettled.push(change)
     }
-    this.unsettled.push(labelOf(this.#area, change.name))
-    return earlier
+    return { entries: [...tree.values()], skipped, unsettled, isWhole: this.#precedes(tree, unsettled) }
   }
 
-  async #readSound(
-    fd: number,
-    { name, base }: ResultEntry,
-    earlier: FileEntry | undefined,
-  ): Promise<FileEntry | undefined> {
-    const stats = fstatSync(fd)
+  /** Returns whether a tree is the state just before the unsettled files were created, which holds if there are none. */
+  #precedes(tree: ReadonlyMap<string, Entry>, unsettled: readonly Change[]): boolean {
+    if (unsettled.length === 0) return true
+    // A missing file is unsettled itself, or was removed in favor of an unsettled one.
+    if ([...this.#earlier.keys()].some((path) => !tree.has(path))) return false
+    const lastMs = [...tree.values()].reduce((latest, { mtimeMs }) => Math.max(latest, mtimeMs), 0)
+    return unsettled.every((change) => {
+      const { entry, held } = change
+      const createdMs = (held?.stats ?? statsOf(change))?.birthtimeMs ?? 0
+      // A file that was created after its listed write has replaced another.
+      const isListed = entry.type === 'file' && createdMs <= (held?.stats ?? entry).mtimeMs
+      return isListed && !entry.base && createdMs > lastMs
+    })
+  }
+
+  /** Returns the listed version of a file if it is sound, or the reason why the file cannot be read. */
+  async #readFile(change: Change, listed: ResultEntry & { type: 'file' }): Promise<FileEntry | string | undefined> {
+    if (change.held) return this.#readSound(change.held.fd, change, change.held.stats)
+    const isListed = (stats: Stats | undefined): boolean =>
+      !this.#options.openFiles || (stats?.size === listed.bytes && stats.mtimeMs === listed.mtimeMs)
+    let fd: number
+    try {
+      fd = openWithin(change.root, listed.name)
+    } catch (thrown) {
+      return isListed(statsOf(change)) ? asRoostError(thrown).message : undefined
+    }
+    try {
+      const stats = fstatSync(fd)
+      return isListed(stats) ? await this.#readSound(fd, change, stats) : undefined
+    } finally {
+      closeSync(fd)
+    }
+  }
+
+  async #readSound(fd: number, change: Change, stats: Stats): Promise<FileEntry | undefined> {
+    const { name, base } = change.entry
+    const earlier = this.#earlier.get(change.path)
     const isReusable = earlier && (!earlier.sizes || this.#options.chunking !== 'fixed')
     if (
       isReusable &&
@@ -225,17 +259,20 @@ class FileReader {
       stats.ctimeMs + CLOCK_TICK_MS < (this.#options.earlier?.atMs ?? 0)
     )
       return earlier
+    const known = this.#read.get(change.path)
+    if (known?.ctimeMs === stats.ctimeMs && isSameVersion(known.entry, stats)) return known.entry
     if (stats.size > this.#options.bytesMax) throw tooLarge(stats.size, this.#options.bytesMax)
     const losesNothing = async (): Promise<boolean> =>
       earlier
         ? stats.size >= earlier.size && this.#startsWith(fd, earlier)
-        : !base && this.#unsettledBefore.has(labelOf(this.#area, name))
+        : !base && this.#unsettledBefore.has(labelOf(change))
     const isDoubtful =
-      this.#options.openFiles?.has(name, stats, this.#area.top === TEMPORARY) ||
-      (earlier && this.#mayBeCutShort(stats, earlier))
+      this.#options.openFiles?.has(name, stats, isInHome(change)) || (earlier && this.#mayBeCutShort(stats, earlier))
     if (isDoubtful && !(await losesNothing())) return undefined
-    const entry = await this.#store(fd, name, stats)
-    return entry && (isSameVersion(entry, fstatSync(fd)) || (await losesNothing())) ? entry : undefined
+    const entry = await this.#store(fd, change.path, stats)
+    if (!entry || !(isSameVersion(entry, fstatSync(fd)) || (await losesNothing()))) return undefined
+    this.#read.set(change.path, { entry, ctimeMs: stats.ctimeMs })
+    return entry
   }
 
   #mayBeCutShort({ mtimeMs, size }: Stats, earlier: FileEntry): boolean {
@@ -245,7 +282,7 @@ class FileReader {
   }
 
   /** Stores a file's new chunks. Returns undefined if the file has shrunk. */
-  async #store(fd: number, name: string, { size, mode, mtimeMs }: Stats): Promise<FileEntry | undefined> {
+  async #store(fd: number, path: string, { size, mode, mtimeMs }: Stats): Promise<FileEntry | undefined> {
     const { chunking } = this.#options
     const chunks: Chunk[] = []
     for (const data of cutChunks(size, chunking, (into, position) => readSync(fd, into, { position }))) {
@@ -257,7 +294,7 @@ class FileReader {
     }
     const content = contentOf(chunks, chunking)
     if (content.size < size) return undefined
-    return { type: 'file', path: `${this.#area.top}/${name}`, mode: mode & 0o777, mtimeMs, ...content }
+    return { type: 'file', path, mode: mode & 0o777, mtimeMs, ...content }
   }
 
   async #startsWith(fd: number, earlier: FileEntry): Promise<boolean> {

@@ -41,7 +41,10 @@ export interface LocalUnit {
   readonly directory: UnitDirectory
 }
 
-/** Stores what a local unit has written as a snapshot. */
+/**
+ * Stores what a local unit has written as a snapshot. If some files may be half written, returns the previous snapshot
+ * with a note. Throws instead if that would go unnoticed for long, or be combined with newer files of other units.
+ */
 export async function takeSnapshot(
   store: FolderStore,
   unit: LocalUnit,
@@ -51,8 +54,9 @@ export async function takeSnapshot(
   const { order, directory } = unit
   const write = (chunk: Uint8Array): Promise<void> => store.write(UNNAMED, [chunk])
   const kill = killOf(directory)
-  const { entries, atMs, unsettled, skipped } = await captureChanges(directory, {
-    earlier: await readEarlier(store, directory),
+  const earlier = await readEarlier(store, directory)
+  const { entries, atMs, unsettled, isStale, skipped } = await captureChanges(directory, {
+    earlier,
     openFiles: hasEnded(directory) ? undefined : new OpenFiles(directory.work, () => findProcesses(traceOf(directory))),
     kill,
     only: order.tasks && order.index > 0 ? await new SandboxReplica(directory).listUncollected() : undefined,
@@ -65,10 +69,14 @@ export async function takeSnapshot(
   if (!(await isStored(store, snapshot)))
     throw new RoostError('DISK_FULL', 'the disk has no room for a copy of the files')
   recordLatest(store, unit, { snapshot, atMs, unsettled, isSandboxSound: kill !== undefined && unsettled.length === 0 })
-  const note = noteOf(skipped.length, unsettled.length)
-  const reverted = kill ? unsettled.map((name) => `${name} (it may be half written, so its previous copy stays)`) : []
+  const note = noteOf(skipped.length, unsettled.length, isStale)
+  const reverted = kill
+    ? unsettled.map((name) => `${name} (it may be half written, so all files are from the previous copy)`)
+    : []
   for (const text of hasEnded(directory) ? [...reverted, ...skipped].slice(0, NAMED_COUNT_MAX) : [])
     await appendFile(directory.stream('stderr'), `roost: not saved for the next attempt: ${text}\n`)
+  const isStuck = !hasEnded(directory) && (earlier?.unsettled.length ?? 0) > 0
+  if (isStale && (isStuck || order.count > 1)) throw new RoostError('UNIT_FAILED', noteOf(0, unsettled.length, false))
   const { bytes } = await store.manifest(savedName(snapshot))
   return { snapshot, bytes, ...(note && { note }) }
 }
@@ -134,10 +142,10 @@ export function hasEnded(directory: UnitDirectory): boolean {
 }
 
 /** Counts the files that a snapshot lacks. Their names are private, and any member can read a job's events. */
-function noteOf(skippedCount: number, unsettledCount: number): string {
+function noteOf(skippedCount: number, unsettledCount: number, isStale: boolean): string {
   const parts = [
     skippedCount > 0 && `${countText(skippedCount, 'file')} could not be saved`,
     unsettledCount > 0 && `${countText(unsettledCount, 'file was', 'files were')} still being written`,
   ]
-  return parts.filter(Boolean).join(', and ')
+  return parts.filter(Boolean).join(', and ') + (isStale ? ', so no file is newer than the previous copy' : '')
 }

@@ -110,7 +110,7 @@ test('only changed chunks are stored again', async () => {
   expect(sizes).toEqual([5])
 })
 
-test('a half-written file keeps its earlier version, while an open log grows', async () => {
+test('a half-written file keeps the earlier version of all files', async () => {
   const sandbox = await sandboxWith('echo input >given')
   sandbox.sh('echo good >state; echo one >log')
   await sandbox.capture()
@@ -118,7 +118,37 @@ test('a half-written file keeps its earlier version, while an open log grows', a
   writeSync(sandbox.open('log', 'a'), 'two\n')
   await sandbox.capture()
   expect((await sandbox.capture()).unsettled).toEqual(['given', 'state'])
-  expect((await restored(sandbox, 'echo input >given')).sh('cat given state log')).toBe('input\ngood\none\ntwo\n')
+  expect((await restored(sandbox, 'echo input >given')).sh('cat given state log')).toBe('input\ngood\none\n')
+})
+
+test('a new open log holds back the files written after it for one round, and then grows', async () => {
+  const sandbox = await sandboxWith()
+  const log = sandbox.open('log', 'a')
+  const found: string[] = []
+  for (const item of ['1', '2', '3']) {
+    writeSync(log, item)
+    sandbox.sh(`printf ${item} >>done`)
+    await sandbox.capture()
+    found.push((await restored(sandbox)).sh('find . -type f -exec cat {} +'))
+  }
+  expect(found).toEqual(['', '1212', '123123'])
+})
+
+test('a half-written new file is left out if no other was written after it', async () => {
+  const sandbox = await sandboxWith()
+  sandbox.sh("echo good >frame-1; touch -d '1 minute ago' frame-1")
+  writeSync(sandbox.open('frame-2', 'w'), 'half')
+  await sandbox.capture()
+  expect((await restored(sandbox)).sh('ls')).toBe('frame-1\n')
+})
+
+test('files that are replaced during every read are saved as they were at one moment', async () => {
+  const sandbox = await sandboxWith()
+  let step = ''
+  const advance = (): string => sandbox.sh(`for f in a b; do echo "$f"${(step += 'x')} >t; mv t $f; done`)
+  advance()
+  await sandbox.capture({ onWrite: advance })
+  expect((await restored(sandbox)).sh('cat a b')).toMatch(/^a(x+)\nb\1\n$/)
 })
 
 test('a file that changes while it is read keeps its earlier version', async () => {

@@ -1,5 +1,5 @@
 import { execSync } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { SnapshotRelay } from '../../../../aem/service/folders/index.ts'
 import { recordBaseline } from '../../../../aem/execution/results/index.ts'
@@ -188,28 +188,53 @@ test.each([
   expect((await resumeOn('b')).sh('ls')).toBe(files)
 })
 
-test.each<[UnitExit, 'a' | 'c', string]>([
-  [{ kind: 'signalled', signal: 'KILL' }, 'c', 'good good'],
-  [{ kind: 'vanished', reason: 'power cut' }, 'a', 'good good'],
-  [{ kind: 'signalled', signal: 'TERM' }, 'c', 'good next'],
-  [{ kind: 'exited', code: 1 }, 'c', 'n next'],
-])('after %o, a unit on %s finds its last rewritten files as "%s"', async (exit, node, expected) => {
-  const { grid, nodes, first, save, resumeOn, change, root } = await start()
-  Object.assign(grid, { members: ['b'], away: new Set() })
-  first.sh('for name in short full old log; do echo good >$name; done')
-  await save(['b'])
-  first.sh("echo n >short; echo next >full; echo more >>log; echo new >new; echo o >old; touch -d '1 minute ago' old")
-  await first.directory.writeExit(exit)
-  await nodes.a.collectGarbage()
-  change({ unsaved: { attempt: 1, units: [{ unitId: first.order.unitId, node: 'a' }], workMs: 0, isLost: false } })
-  // A controller repeats the final copy after a failover.
-  if (node === 'c') for (let count = 0; count < 2; count++) await save(['b'])
-  expect((await resumeOn(node)).sh('echo $(cat short full old log new)')).toBe(`${expected} o good more new\n`)
-  expect(readFileSync(first.directory.stream('stderr'), 'utf8').includes('short (')).toBe(exit.kind !== 'exited')
-  grid.members.push('a')
-  change({ state: 'done' })
-  await nodes.a.collectGarbage()
-  expect(readdirSync(root)).toEqual([])
+test.each<[UnitExit, 'a' | 'c', string, string]>([
+  [{ kind: 'signalled', signal: 'KILL' }, 'c', 'next', 'good good good good'],
+  [{ kind: 'vanished', reason: 'power cut' }, 'a', 'next', 'good good good good'],
+  [{ kind: 'signalled', signal: 'TERM' }, 'c', 'n', 'good good good good'],
+  [{ kind: 'signalled', signal: 'TERM' }, 'c', 'next', 'next good more new o next'],
+  [{ kind: 'exited', code: 1 }, 'c', 'n', 'next good more new o n'],
+])(
+  'after %o, a unit on %s that last wrote "%s" finds the files of one moment: "%s"',
+  async (exit, node, last, expected) => {
+    const { grid, nodes, first, save, resumeOn, change, root } = await start()
+    Object.assign(grid, { members: ['b'], away: new Set() })
+    first.sh('for name in short full old log; do echo good >$name; done')
+    await save(['b'])
+    first.sh("echo next >full; echo more >>log; echo new >new; echo o >old; touch -d '1 minute ago' old")
+    first.sh(`echo ${last} >t; mv t short`)
+    await first.directory.writeExit(exit)
+    await nodes.a.collectGarbage()
+    change({ unsaved: { attempt: 1, units: [{ unitId: first.order.unitId, node: 'a' }], workMs: 0, isLost: false } })
+    // A controller repeats the final copy after a failover.
+    if (node === 'c') for (let count = 0; count < 2; count++) await save(['b'])
+    expect((await resumeOn(node)).sh('echo $(cat *)')).toBe(`${expected}\n`)
+    expect(readFileSync(first.directory.stream('stderr'), 'utf8').includes('short (')).toBe(expected.startsWith('good'))
+    grid.members.push('a')
+    change({ state: 'done' })
+    await nodes.a.collectGarbage()
+    expect(readdirSync(root)).toEqual([])
+  },
+)
+
+test('a copy fails if a running unit holds back two in a row', async () => {
+  const { first, save } = await start()
+  first.sh('echo good >state')
+  await save()
+  first.sh('echo torn >state')
+  vi.mocked(Date.now).mockReturnValue(statSync(`${first.directory.work}/state`).ctimeMs)
+  await save()
+  await expect(save()).rejects.toThrow('1 file was still being written')
+})
+
+test('a killed unit fails its copy instead of joining its previous one to newer files of other units', async () => {
+  const { first, save } = await start()
+  Object.assign(first.order, { count: 2 })
+  first.sh('echo good >state')
+  await save()
+  first.sh('echo torn >state')
+  await first.directory.writeExit({ kind: 'signalled', signal: 'KILL' })
+  await expect(save()).rejects.toThrow('1 file was still being written')
 })
 
 test('the wait for a copy is the run time that went into it, without queue time, up to 16 hours', () => {
