@@ -13,6 +13,8 @@ export interface GridFiles {
   /** Writes the file of a `file:` URL as the daemon's user. The caller must check that this user asked for it. */
   writeLocal?(url: string, file: SentFile): Promise<void>
   readonly mounts?: GrantedMounts
+  /** Merges this node's offline changes to a volume, if it has any. Throws if other nodes cannot see them yet. */
+  mergeOffline?(volume: string): Promise<unknown>
   /** Lets the job plugin renew expired grants. */
   renewGrantsWith?(renewer: GrantRenewer): void
 }

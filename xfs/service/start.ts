@@ -191,6 +191,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     services: {
       files: {
         ...gridFiles({ ...fileAccess, handles, copies, archives: remote }),
+        mergeOffline: (volume: string) => offline.mergeNow(volume),
         mounts: grantedMounts(
           pluginHost.dataDir,
           () => pluginHost.nodes.get(pluginHost.runtime.self)?.name ?? pluginHost.runtime.self,

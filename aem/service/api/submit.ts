@@ -1,10 +1,12 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import type { GridFiles } from '../../../overlay/contract/index.ts'
 import { asRoostError, BoundedSet, RoostError, type Audit, type PeerId } from '../../../overlay/index.ts'
 import {
   attributeWarnings,
   jobIdOf,
   SUBMIT_ACTION,
   VerifiedSubmission,
+  volumesOf,
   type JobView,
   type JobDescription,
 } from '../../protocol/index.ts'
@@ -34,6 +36,7 @@ const NO_MAIL = 'this node is not set up to send mail; see `plugins.aem.mail` in
 
 type Dependencies = SubmitDependencies & {
   readonly audit?: Audit | undefined
+  readonly files: Pick<GridFiles, 'mergeOffline'> | undefined
   readonly earlySearch?: { start(description: JobDescription): void }
 } & Pick<ApiDependencies, 'trust' | 'sendsMail' | 'nodes' | 'misfitOf' | 'remoteJobs'>
 
@@ -79,8 +82,9 @@ export class SubmitApi {
     }
     logGroups.admit(verified.submission.description)
     await this.#admitToReservation(verified)
-    const late = AbortSignal.timeout(LEADER_WAIT_MS_MAX)
     const jobId = jobIdOf(form.statement, crypto)
+    if (!logGroups.view(jobId)) await this.#requireMerged(verified.submission.description)
+    const late = AbortSignal.timeout(LEADER_WAIT_MS_MAX)
     for (;;) {
       const wasOffered = this.#offered.has(jobId)
       try {
@@ -132,6 +136,24 @@ export class SubmitApi {
       lacksOnlyModules && 'to run it without its modules, cancel it and submit with --ignore-modules',
     ]
     return warnings.filter(Boolean).join('\n')
+  }
+
+  /**
+   * Refuses a job that could read a volume without the changes that this node made offline. The job cannot wait for them
+   * instead, because any replica may come to control it, and only this node knows of them.
+   */
+  async #requireMerged(description: JobDescription): Promise<void> {
+    const { to: _to, upload: _upload, ...stage } = description.stage
+    for (const volume of volumesOf({ ...description, stage }))
+      try {
+        await this.#dependencies.files?.mergeOffline?.(volume)
+      } catch (cause) {
+        throw new RoostError(
+          'VOLUME_OFFLINE',
+          `the job was not submitted, because it would read volume ${volume} without this machine's offline changes`,
+          { cause, certain: true, hint: 'submit it again once they have merged; `roost status` shows when' },
+        )
+      }
   }
 
   /** Refuses a job in another member's reservation if an older replica, which would cancel it, could come to control it. */

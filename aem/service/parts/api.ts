@@ -81,7 +81,7 @@ function routesOf(parts: Parts): Routes {
   const api = apiDependenciesOf(parts)
   const localUnits = new LocalUnitApi({ ...api, files })
   const explainer = new JobExplainer({ ...api, grid: host.grid, runtime, jobs, localUnits })
-  const submissions = new SubmitApi({ ...api, audit: host.audit, folders, earlySearch })
+  const submissions = new SubmitApi({ ...api, audit: host.audit, files, folders, earlySearch })
   const dispatch = async (request: Request, caller: Caller): Promise<Response> => routes.app.fetch(request, { caller })
   const routes: Routes = asRoutes(
     jobRoutes({

@@ -1,4 +1,5 @@
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { readDescription, VerifiedSubmission } from '../../../../aem/protocol/index.ts'
 import { SubmitApi } from '../../../../aem/service/api/submit.ts'
 import { formOf } from '../../../../aem/service/http/submitted-form.ts'
 import { RoostError, type PeerId } from '../../../../overlay/index.ts'
@@ -84,4 +85,26 @@ test('a singleton waits for the quorum, because its predecessor may be running',
   const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
   await expect(jobs.submit(submission(), asking as never)).rejects.toThrow('no quorum')
   expect(routeSubmission.mock.calls).toEqual([[{ mayBeInterim: false }]])
+})
+
+test.each([
+  [{ stage: { from: { in: 'data:/in' } } }, 'VOLUME_OFFLINE'],
+  [{ volumes: ['data'] }, 'VOLUME_OFFLINE'],
+  [{ stage: { from: { in: 'other:/in' }, out: ['result'], to: 'data:/out' } }, 'GROUP_UNREACHABLE'],
+])('with unmerged offline changes to a volume, submitting %j ends in %s', async (fields, code) => {
+  const parsed = { controller: origin, description: readDescription({ run: 'true', ...fields }) }
+  const verify = vi.spyOn(VerifiedSubmission, 'verify').mockReturnValue({ submission: parsed } as never)
+  onTestFinished(() => verify.mockRestore())
+  const routeSubmission = vi.fn().mockRejectedValue(new RoostError('GROUP_UNREACHABLE', 'no quorum', { certain: true }))
+  const mergeOffline = async (volume: string): Promise<void> => {
+    if (volume === 'data') throw new RoostError('KEY_REQUIRED', 'the merge needs a key')
+  }
+  const jobs = new SubmitApi({
+    self: origin,
+    logGroups: { admit: () => {}, view: () => undefined, routeSubmission },
+    files: { mergeOffline },
+    crypto: new ManualEnv(origin).crypto,
+  } as never)
+  const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
+  await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code })
 })
