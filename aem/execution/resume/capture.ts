@@ -27,7 +27,8 @@ import type { OpenFiles } from './open-files.ts'
  * All files are from one moment, although the unit keeps running. A file that it has open for writing, or changes during
  * the read, is sound only if it starts with its earlier version, as a log does. Without an earlier version, it waits one
  * round. The same test applies to the files that a killed unit wrote last, if they have an earlier version. If any file
- * is not sound, the whole earlier capture stays, because a program's files refer to each other.
+ * is not sound, the whole earlier capture stays, because a program's files refer to each other. The exception is a file
+ * that is still open a round later, such as a database. It keeps its earlier version, or nothing would ever be saved.
  */
 export const WRITTEN = 'written'
 export const DELETED = 'deleted'
@@ -186,6 +187,8 @@ class FileReader {
   /** The sound versions that earlier tries have read. */
   readonly #read = new Map<string, { readonly entry: FileEntry; readonly ctimeMs: number }>()
   readonly #unsettledBefore: ReadonlySet<string>
+  /** The paths that were unsettled in the earlier capture, and are open for writing now. */
+  readonly #keptOpen = new Set<string>()
   readonly #stored: Set<string>
   readonly #slice = new TimeSlice()
   /** Files written since then may have been cut short by a kill. */
@@ -212,7 +215,10 @@ class FileReader {
       else if (entry !== undefined) skipped.push(`${labelOf(change)} (${entry})`)
       else if (listed.type === 'file') unsettled.push(change)
     }
-    return { entries: [...tree.values()], skipped, unsettled, isWhole: this.#precedes(tree, unsettled) }
+    const passing = unsettled.filter(({ path }) => !this.#keptOpen.has(path))
+    for (const { path } of unsettled)
+      if (this.#keptOpen.has(path) && this.#earlier.has(path)) add(tree, this.#earlier.get(path)!)
+    return { entries: [...tree.values()], skipped, unsettled, isWhole: this.#precedes(tree, passing) }
   }
 
   /** Returns whether a tree is the state just before the unsettled files were created, which holds if there are none. */
@@ -266,8 +272,9 @@ class FileReader {
       earlier
         ? stats.size >= earlier.size && this.#startsWith(fd, earlier)
         : !base && this.#unsettledBefore.has(labelOf(change))
-    const isDoubtful =
-      this.#options.openFiles?.has(name, stats, isInHome(change)) || (earlier && this.#mayBeCutShort(stats, earlier))
+    const isOpen = this.#options.openFiles?.has(name, stats, isInHome(change))
+    if (isOpen && this.#unsettledBefore.has(labelOf(change))) this.#keptOpen.add(change.path)
+    const isDoubtful = isOpen || (earlier && this.#mayBeCutShort(stats, earlier))
     if (isDoubtful && !(await losesNothing())) return undefined
     const entry = await this.#store(fd, change.path, stats)
     if (!entry || !(isSameVersion(entry, fstatSync(fd)) || (await losesNothing()))) return undefined

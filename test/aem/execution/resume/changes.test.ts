@@ -110,15 +110,16 @@ test('only changed chunks are stored again', async () => {
   expect(sizes).toEqual([5])
 })
 
-test('a half-written file keeps the earlier version of all files', async () => {
+test('a half-written file keeps the earlier version of all files, and only its own if it stays open', async () => {
   const sandbox = await sandboxWith('echo input >given')
   sandbox.sh('echo good >state; echo one >log')
   await sandbox.capture()
   for (const name of ['state', 'given']) writeSync(sandbox.open(name, 'w'), 'the first half')
   writeSync(sandbox.open('log', 'a'), 'two\n')
-  await sandbox.capture()
-  expect((await sandbox.capture()).unsettled).toEqual(['given', 'state'])
-  expect((await restored(sandbox, 'echo input >given')).sh('cat given state log')).toBe('input\ngood\none\n')
+  for (const log of ['one\n', 'one\ntwo\n']) {
+    expect((await sandbox.capture()).unsettled).toEqual(['given', 'state'])
+    expect((await restored(sandbox, 'echo input >given')).sh('cat given state log')).toBe(`input\ngood\n${log}`)
+  }
 })
 
 test('a new open log holds back the files written after it for one round, and then grows', async () => {

@@ -219,12 +219,16 @@ test.each<[UnitExit, 'a' | 'c', string, string]>([
 
 test('a copy fails if a running unit holds back two in a row', async () => {
   const { first, save } = await start()
-  first.sh('echo good >state')
+  first.sh('echo good >state; echo good >other')
   await save()
-  first.sh('echo torn >state')
-  vi.mocked(Date.now).mockReturnValue(statSync(`${first.directory.work}/state`).ctimeMs)
+  const tear = (name: string): void => {
+    first.sh(`echo torn >${name}`)
+    vi.mocked(Date.now).mockReturnValue(statSync(`${first.directory.work}/${name}`).ctimeMs)
+  }
+  tear('state')
   await save()
-  await expect(save()).rejects.toThrow('1 file was still being written')
+  tear('other')
+  await expect(save()).rejects.toThrow('still being written')
 })
 
 test('a killed unit fails its copy instead of joining its previous one to newer files of other units', async () => {
