@@ -1,21 +1,25 @@
 import { basename } from 'node:path'
+import { simpleCommandsOf, withoutAssignments } from '../../protocol/index.ts'
 
 const SHELL = /^(ba|da|k|z|a)?sh$/
 /** Commands that only prepare for the program. */
-const PREPARATION = /^(cd|export|set|source|\.|module|mkdir|ulimit|umask|conda\s+activate)(\s|$)/
+const PREPARATION = /^(cd|set|source|\.|module|mkdir|ulimit|umask|conda\s+activate)(\s|$)/
 /** Words before the program in its own command. */
-const PREFIX = /^(\w+=.*|exec|env|time|nice|nohup|-.*)$/
+const PREFIX = /^(exec|time|nice|nohup|-.*)$/
 const NAME = /^\w[\w.-]{0,63}$/
 
 /** Returns the name of the program behind a shell and its preparations, if it has a plain one. */
 export function programNameOf(words: readonly string[]): string | undefined {
-  const commands = words.length === 1 ? words.join('').split(/&&|[;\n]/) : undefined
-  const main = commands?.map((command) => command.trim()).find((command) => command && !PREPARATION.test(command))
-  const own = commands ? (main?.split(/\s+/) ?? []) : words
-  const [program = '', ...rest] = own.slice(own.findIndex((word) => !PREFIX.test(word)))
-  const name = basename(program.replaceAll(/["']/g, ''))
-  const operandAt = rest.findIndex((word) => !word.startsWith('-'))
-  if (SHELL.test(name) && operandAt !== -1)
-    return programNameOf(commands ? [rest.slice(operandAt).join(' ').replace(/^["']/, '')] : [rest[operandAt]!])
+  const commands = (words.length === 1 ? [...simpleCommandsOf(words[0]!)] : [words]).map(withoutPrefixes)
+  const [program = '', ...rest] = commands.find((own) => own.length > 0 && !PREPARATION.test(own.join(' '))) ?? []
+  const name = basename(program)
+  const operand = rest.find((word) => !word.startsWith('-'))
+  if (SHELL.test(name) && operand !== undefined) return programNameOf([operand])
   return NAME.test(name) ? name : undefined
+}
+
+function withoutPrefixes(words: readonly string[]): readonly string[] {
+  let own = withoutAssignments(words)
+  while (PREFIX.test(own[0] ?? '')) own = withoutAssignments(own.slice(1))
+  return own
 }

@@ -1,6 +1,7 @@
 import { fstatSync } from 'node:fs'
 import { basename } from 'node:path'
 import { SBATCH_OPTIONS } from '../../description/index.ts'
+import { defaultNameOf, startsWithAssignment } from '../../protocol/index.ts'
 import { parseSrunOptions, SRUN_SYNTAX, usageError, type Arguments } from '../../slurm/index.ts'
 import { loadExec } from '../interactive/index.ts'
 import { loadForeground } from '../launch/index.ts'
@@ -34,7 +35,7 @@ export const srun: Tool = {
       wrap: 'exec "$@"',
       args: step(given.filter(([name]) => !isForJob(name) || COMMON_OPTIONS.has(name))),
       sbatch: [
-        `--job-name=${basename(program)}`,
+        `--job-name=${startsWithAssignment(command) ? defaultNameOf(command) : basename(program)}`,
         '--no-requeue',
         ...sbatchWords(given.filter(([name]) => isForJob(name))),
       ],

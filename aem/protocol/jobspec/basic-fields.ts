@@ -9,7 +9,6 @@ import {
   ENV_COUNT_MAX,
   LABEL_VALUE_CHARS_MAX,
   LABELS_COUNT_MAX,
-  NAME_CHARS_MAX,
   PATH_CHARS_MAX,
   PROCESSES_MAX,
   RUN_CHARS_MAX,
@@ -211,14 +210,6 @@ export function readStage(job: FieldReader): Stage {
       `\`${names[twice]}\` is listed twice`,
     )
   return { ...read, ...folder, ...transfers, ...(from.length > 0 && { from }), ...(to !== undefined && { to }) }
-}
-
-export function nameOf(run: string | readonly string[]): string {
-  const word = (typeof run === 'string' ? run.trim().split(/\s+/, 1)[0] : run[0]) ?? ''
-  const name = word.slice(word.lastIndexOf('/') + 1)
-  // Avoid Unicode classes if possible: compiling them adds 1 ms to a command.
-  const plain = /^[\w.-]*$/.test(name) ? name : name.replaceAll(/[^\p{L}\p{N}._-]/gu, '')
-  return plain.slice(0, NAME_CHARS_MAX) || 'job'
 }
 
 export function readSample(job: FieldReader): number | undefined {

@@ -29,6 +29,7 @@ export {
 } from './arrays/index.ts'
 export { attachedProcess, type AttachedProcess } from './attached.ts'
 export { isImageName, isLabelName, isStaged, LABEL_NAME_RULE, type Isolation, type UnitLimits } from './basic-fields.ts'
+export { defaultNameOf, simpleCommandsOf, startsWithAssignment, withoutAssignments } from './default-name.ts'
 export { CHECKPOINTED_CODE, checkpointPlan, type CheckpointPlan } from './checkpoint-plan.ts'
 export type { Dependency } from './dependencies.ts'
 export { allocatedBytes, unitSizeOf, type JobDescription, type UnitSize } from './description.ts'

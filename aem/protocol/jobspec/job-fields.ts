@@ -6,7 +6,6 @@ import { readArraySubset, readEach } from './arrays/index.ts'
 import { ATTACHED_RETRIES, readAttached } from './attached.ts'
 import {
   arrayOf,
-  nameOf,
   readContainer,
   readEnv,
   readIsolation,
@@ -18,6 +17,7 @@ import {
   readTime,
   type Stage,
 } from './basic-fields.ts'
+import { defaultNameOf } from './default-name.ts'
 import { readCheckpointPlan } from './checkpoint-plan.ts'
 import { DEPENDENCY_TYPES, readAfter, type Dependency } from './dependencies.ts'
 import { valueTypes, type FieldReader, type ValueType } from './fields/index.ts'
@@ -154,12 +154,14 @@ export const JOB_FIELDS = {
     read: readRun,
     parsed: either(text, texts),
   },
-  /** The display name. Default: the first word of `run`. */
+  /** The display name. Default: the first program in `run`. */
   name: {
     format: 1,
-    file: { name: doc({ ...verbatim, charsMax: NAME_CHARS_MAX }, 'Display name. Default: the first word of `run`.') },
+    file: {
+      name: doc({ ...verbatim, charsMax: NAME_CHARS_MAX }, 'Display name. Default: the first program in `run`.'),
+    },
     read: (job, { reserve, attached, run }) =>
-      job.text('name', NAME_CHARS_MAX) ?? (reserve ? 'reservation' : attached ? 'attached' : nameOf(run)),
+      job.text('name', NAME_CHARS_MAX) ?? (reserve ? 'reservation' : attached ? 'attached' : defaultNameOf(run)),
     parsed: text,
   },
   /** An expression that nodes must satisfy. Default: `true`. */

@@ -9,6 +9,9 @@ test.each([
   [["sh -c 'gzip {}'"], 'gzip'],
   [['env', 'A=1', 'Rscript', 'a.R'], 'Rscript'],
   [['sh'], 'sh'],
+  [['TOKEN="a secret word" fit {}'], 'fit'],
+  [["export TOKEN='a;secret'; fit {}"], 'fit'],
+  [['sh', '-c', 'time TOKEN=$(echo secret word) fit {}'], 'fit'],
   [['{} --version'], undefined],
 ])('an array of %j is named %s', (words, name) => expect(programNameOf(words)).toBe(name))
 
