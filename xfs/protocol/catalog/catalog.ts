@@ -86,6 +86,7 @@ import {
   type CatalogHost,
   admitDeleteKey,
   admitHeir,
+  admitSnapshotSource,
   pendingHeirs,
   setHeir,
   type HeirChange,
@@ -196,6 +197,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       throw new RoostError('DENIED', "only the catalog's leader may make an automatic snapshot")
     if (command.type === 'undelete') admitUndelete(this.#state, command)
     if (command.type === 'delete-key') admitDeleteKey(this.#state, command, peer)
+    admitSnapshotSource(this.#state, command, peer)
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
     if ('word' in command) this.#requireSession(command, command.word.login)
     if ('loan' in command)

@@ -85,9 +85,10 @@ export class Snapshots {
   /**
    * Splits a path under `/.snap` into a snapshot's tree and the path within it. Returns undefined for any other path.
    */
-  resolve({ at = ROOT, path }: Place): { readonly tree: Tree; readonly place: Place } | undefined {
-    const [first, name, ...rest] = at === ROOT || path.startsWith('/') ? namesOf(path) : []
-    if (first !== SNAPSHOTS_NAME) return undefined
+  resolve(place: Place): { readonly tree: Tree; readonly place: Place } | undefined {
+    if (!leadsToSnapshots(place)) return undefined
+    const { path } = place
+    const [, name, ...rest] = namesOf(path)
     if (name === undefined) return { tree: this.#listed(), place: { path: '/' } }
     const below = `/${rest.join('/')}${wantsDirectory(path) ? '/' : ''}`
     return { tree: this.#treeOf(this.#require(name), name), place: { path: below } }
@@ -122,6 +123,11 @@ export class Snapshots {
     for (const [key, snapshot] of this.#rows.snapshots.entriesFrom('')) if (snapshot.name === name) return key
     return undefined
   }
+}
+
+/** Reports whether a place is `/.snap` or below it. */
+export function leadsToSnapshots({ at = ROOT, path }: Place): boolean {
+  return (at === ROOT || path.startsWith('/')) && namesOf(path)[0] === SNAPSHOTS_NAME
 }
 
 /** Returns the key of the snapshot created at a log index. Newer snapshots sort first. */

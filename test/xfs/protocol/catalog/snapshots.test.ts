@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { foundIn, CatalogFixture, OTHER } from './catalog-fixture.ts'
+import { foundIn, CatalogFixture, OTHER, STORE } from './catalog-fixture.ts'
 
 const place = (path: string) => ({ place: { path } })
 const fails = (code: string) => expect.objectContaining({ code })
@@ -46,4 +46,34 @@ test("only the volume's owner manages snapshots, and others read them with the p
   expect(() => fixture.execute({ type: 'remove-snapshot', by: OTHER, name: 'monday' })).toThrow(fails('EPERM'))
   expect(fixture.query({ type: 'open', by: OTHER, ...place('/.snap/monday/open') })).toMatchObject({ type: 'file' })
   expect(() => fixture.query({ type: 'open', by: OTHER, ...place('/.snap/monday/secret') })).toThrow(fails('EACCES'))
+})
+
+test('a closed root also closes the snapshots, but a logged copy still applies', () => {
+  const fixture = new CatalogFixture()
+  fixture.write('/f', 1)
+  fixture.execute({ type: 'make-directory', ...place('/d'), mode: 0o777 })
+  fixture.execute({ type: 'make-snapshot', name: 'v1' })
+  const [by, key, path] = [OTHER, '.snap/v1/f', '/.snap/v1/f']
+  const { version } = fixture.catalog.describe(fixture.catalog.tree.entry(1, 'f')!)
+  const directory = fixture.catalog.tree.entry(1, 'd')!
+  const copy = { type: 'copy', by, from: { path }, to: { at: directory, path: 'copy' } } as const
+  const mount = { volume: 'home-000000000000', mount: 2, tree: '/.snap/v1', place: { at: 1, path: 'f' } }
+  const requests = [
+    () => fixture.query({ type: 'open', by, ...place(path) }),
+    () => fixture.query({ type: 'list', by, ...place('/.snap'), after: '' }),
+    () => fixture.query({ type: 'open-key', by, key }),
+    () => fixture.query({ type: 'keys', by, prefix: '.snap/v1/', delimiter: '', after: '', count: 9 }),
+    () => fixture.query({ type: 'mount-view', by, ...mount, aspect: { type: 'stat' } }),
+    () => fixture.execute(copy),
+  ]
+  const openSmall = () => fixture.query({ type: 'open-files', by, files: [{ path, version }] })
+  for (const request of requests) request()
+  expect(openSmall()).toMatchObject({ extents: [{ bytes: 1 }] })
+
+  fixture.execute({ type: 'set', ...place('/'), mode: 0o750 })
+  for (const request of requests) expect(request).toThrow(fails('EACCES'))
+  expect(openSmall()).not.toMatchObject({ extents: [{ bytes: 1 }] })
+  expect(fixture.query({ type: 'open', ...place(path) })).toMatchObject({ type: 'file' })
+  const logged = fixture.catalog.command({ ...copy, atMs: 0 }, 'command')
+  expect(fixture.catalog.apply(logged, { index: 99, atMs: 0, peer: STORE })).toMatchObject({ type: 'entry' })
 })

@@ -19,7 +19,7 @@ export function listForArchive(state: CatalogState, query: QueryOf<'archive-list
   const { after, isFreedOnly } = query
   state.requireAllowed('fs.read', query.by, peer)
   const by = state.peers.find(query.by) ?? -1
-  const { tree, place } = state.selectTree(query.place)
+  const { tree, place } = state.enterTree(query.place, by)
   const { inode: top, path: given } = tree.findExisting(place, by)
   tree.require('read', top, by, given)
   const isDirectory = tree.inode(top).type === 'directory'

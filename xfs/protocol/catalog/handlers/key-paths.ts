@@ -38,7 +38,7 @@ export function requireNoDirectoryLink(state: CatalogState, key: string, by: num
   const base = key.slice(0, key.lastIndexOf('/') + 1)
   if (!isKeyPath(base)) return
   const hasLink = ifFound(() => {
-    const { tree, place } = state.selectTree({ path: `/${base}` })
+    const { tree, place } = state.enterTree({ path: `/${base}` }, by)
     const visited: number[] = []
     const { inode } = tree.find(place, by, { visit: (one) => visited.push(one) })
     return inode !== undefined && visited.some((one) => tree.inode(one).type === 'link')

@@ -80,7 +80,7 @@ function openMap(state: CatalogState, map: number | undefined) {
 function findPath(state: CatalogState, key: string, by: number): { tree: Tree; inode: number } | undefined {
   if (key !== '' && !isKeyPath(key)) return undefined
   return ifFound(() => {
-    const { tree, place } = state.selectTree({ path: `/${key}` })
+    const { tree, place } = state.enterTree({ path: `/${key}` }, by)
     return { tree, inode: tree.findExisting(place, by).inode }
   })
 }
@@ -90,7 +90,7 @@ function findPath(state: CatalogState, key: string, by: number): { tree: Tree; i
  * is replaced, and clients skip a key of the same size unless this time advances.
  */
 function lastModifiedMsOf(state: CatalogState, key: string, by: number): number {
-  const { tree, place } = state.selectTree({ path: `/${key}` })
+  const { tree, place } = state.enterTree({ path: `/${key}` }, by)
   const visited: number[] = []
   const { inode = ROOT } = tree.find(place, by, { visit: (one) => visited.push(one) })
   const timesMs = visited.map((one) => {

@@ -27,7 +27,7 @@ export function answerMountQuery(
   state.requireAllowed('fs.read', query.by, peer)
   if (aspect.type === 'open' && aspect.isWrite) state.requireAllowed('fs.write', query.by, peer)
   const by = state.peers.find(query.by) ?? -1
-  const { tree } = state.selectTree({ path: query.tree ?? '/' })
+  const { tree } = state.enterTree({ path: query.tree ?? '/' }, by)
   if (tree === state.tree) requireUndelegated(state, query, mountKeyOf(query, peer))
   const viewer = { state, tree, by }
   return tree.withOwnerOverride(() => {

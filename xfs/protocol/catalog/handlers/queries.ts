@@ -26,7 +26,7 @@ export function answerPathQuery(
   state.requireAllowed('fs.read', query.by, peer)
   // An unknown member gets a number that matches no owner.
   const by = state.peers.find(query.by) ?? -1
-  const { tree, place } = state.selectTree(query.place)
+  const { tree, place } = state.enterTree(query.place, by)
   const resolved = tree.findExisting(place, by, { isLink: query.type === 'look' && query.isLink })
   if (query.type === 'look')
     return withDamage(

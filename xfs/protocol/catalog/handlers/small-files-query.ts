@@ -26,7 +26,7 @@ export function openSmallFiles(state: CatalogState, query: Query, peer: PeerId):
 }
 
 function extentOf(state: CatalogState, { path, version }: Query['files'][number], by: number): Extent | undefined {
-  const { tree, place } = state.selectTree({ path })
+  const { tree, place } = state.enterTree({ path }, by)
   const { inode: number } = tree.findExisting(place, by)
   tree.require('read', number, by, path)
   const { map, sizeBytes, version: current } = tree.inode(number)

@@ -21,10 +21,10 @@ import { posixError } from '../posix.ts'
 import { RebuildRecords } from '../rebuild-records.ts'
 import { Retention } from '../retention.ts'
 import { Rows, type Volume } from '../rows.ts'
-import { Snapshots } from '../snapshots.ts'
+import { leadsToSnapshots, Snapshots } from '../snapshots.ts'
 import { policyRequest, type PolicyResource } from '../vo-policy.ts'
 import { NodeAuthorizations } from '../node-authorizations.ts'
-import { Tree } from '../tree.ts'
+import { ROOT, Tree } from '../tree.ts'
 import { currentOwner } from '../heirs.ts'
 
 /**
@@ -163,7 +163,13 @@ export class CatalogState {
     return { ...volume, owner: this.ownerId(volume.owner) }
   }
 
-  /** Selects the tree for reading a path: the live tree or that of a snapshot. */
+  /** Selects the tree for a member's query. `/.snap` is in the live root, so the member must be allowed to enter that. */
+  enterTree(place: Place, by: number): { readonly tree: Tree; readonly place: Place } {
+    if (leadsToSnapshots(place)) this.tree.require('enter', ROOT, by, place.path)
+    return this.selectTree(place)
+  }
+
+  /** Selects the live tree or that of a snapshot for a command, which `admitSnapshotSource` has checked. */
   selectTree(place: Place): { readonly tree: Tree; readonly place: Place } {
     return this.snapshots.resolve(place) ?? { tree: this.tree, place }
   }
