@@ -75,6 +75,12 @@ export class ComputeBook {
     )
   }
 
+  /** Returns whether an account is charged for a unit of a job, or of an element of that array. */
+  hasUnitsOf(job: string, account: string): boolean {
+    const nodes = new Set(this.allocations.of(account).map(({ node }) => node))
+    return [...nodes].some((node) => this.allocations.entries(`${node} ${job}`).length > 0)
+  }
+
   /** Frees the allocations whose units have certainly stopped, or whose nodes have been removed from the grid. */
   expire({ wallMs, removed }: LedgerCommandOf<'expire'>, groupMs: number): void {
     for (const [key, row] of this.allocations.entries()) {
@@ -231,7 +237,7 @@ export class ComputeBook {
 }
 
 /** Returns the time by which a unit should have stopped, if the ledger can hold it to that. */
-function endOf({ isLeased, limitMs, startedMs }: ComputeClaim, wallMs: number): number | undefined {
+export function endOf({ isLeased, limitMs, startedMs }: ComputeClaim, wallMs: number): number | undefined {
   return isLeased && limitMs !== undefined ? (startedMs ?? wallMs) + limitMs + GRANT_STOP_MS : undefined
 }
 

@@ -2,8 +2,10 @@ import { shape, type PeerId, type Runtime } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 import { SortedTable, type ApplyContext, type DefinedValue, type ReplicatedService } from '../replica/index.ts'
 import { ComputeBook } from './compute-book.ts'
-import { ledgerCommand, ledgerQuery, type LedgerCommand, type LedgerQuery, type LedgerReply } from './messages.ts'
+import { ledgerCommand, ledgerQuery } from './messages.ts'
+import type { ComputeClaim, LedgerCommand, LedgerQuery, LedgerReply } from './messages.ts'
 import { StorageBook } from './storage-book.ts'
+import { WaitingJobs } from './waiting-jobs.ts'
 
 /** How far a worker's clock may be from the leader's. Beyond that, it could spend another period's core-hours. */
 const SKEW_MS_MAX = 300_000
@@ -29,6 +31,7 @@ export class QuotaLedger implements ReplicatedService<LedgerCommand, LedgerReply
   readonly compute = new ComputeBook()
   readonly storage = new StorageBook()
   readonly #head = new SortedTable<string>(shape.text(128))
+  readonly #waiting = new WaitingJobs(this.compute)
   readonly #node: LedgerNode
 
   constructor(node: LedgerNode) {
@@ -38,6 +41,14 @@ export class QuotaLedger implements ReplicatedService<LedgerCommand, LedgerReply
   /** The ledger's name in the roster, once it is open for use. */
   get name(): string | undefined {
     return this.#head.get('name')
+  }
+
+  rewrite(command: LedgerCommand, peer: PeerId): LedgerCommand | undefined {
+    if (command.type !== 'compute') return undefined
+    const claims = command.claims.map((claim) =>
+      this.#isNew(claim, peer) ? this.#waiting.limit(claim, this.#node.runtime.wallMs) : claim,
+    )
+    return claims.some((claim, at) => claim !== command.claims[at]) ? { ...command, claims } : undefined
   }
 
   admit(command: LedgerCommand, peer: PeerId): void {
@@ -64,8 +75,12 @@ export class QuotaLedger implements ReplicatedService<LedgerCommand, LedgerReply
       case 'register':
         this.compute.epochs.set(context.peer, context.index)
         return { type: 'register', epoch: context.index }
-      case 'compute':
-        return { type: 'compute', grants: this.compute.apply(command, context) }
+      case 'compute': {
+        const grants = this.compute.apply(command, context)
+        for (const [at, claim] of command.claims.entries())
+          if (grants[at]?.type === 'granted') this.#waiting.noteGrant(claim)
+        return { type: 'compute', grants }
+      }
       case 'storage':
         return this.storage.apply(command, context)
     }
@@ -81,7 +96,7 @@ export class QuotaLedger implements ReplicatedService<LedgerCommand, LedgerReply
           hasAllocations: this.compute.allocations.entries(`${peer} `).length > 0,
         }
       case 'check': {
-        const shortage = this.compute.shortageOf(query.claim, query.wallMs)
+        const shortage = this.#waiting.check(query.claim, query.wallMs, this.#node.runtime.wallMs)
         return { type: 'check', ...(shortage && { shortage }) }
       }
       case 'use':
@@ -113,6 +128,10 @@ export class QuotaLedger implements ReplicatedService<LedgerCommand, LedgerReply
   get #tables(): readonly Table[] {
     const { allocations, epochs, time } = this.compute
     return [this.#head, allocations, epochs, time.days, this.storage.allowances]
+  }
+
+  #isNew({ id }: ComputeClaim, worker: PeerId): boolean {
+    return this.compute.allocations.get(`${worker} ${id}`) === undefined
   }
 
   #requireOpen(): void {

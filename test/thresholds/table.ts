@@ -131,6 +131,8 @@ export const OUT_OF_REACH: readonly (readonly [place: string, test: string | und
   ['aem/data/results/entry-list.ts PAGE_COUNT', 'aem/data/results/entry-list'],
   ['aem/data/results/entry-list.ts RUN_COUNT', 'aem/data/results/entry-list'],
   ['aem/data/results/paged-listing.ts LISTING_PAGE_COUNT', 'aem/service/results/inherited-results'],
+  ['overlay/quota/waiting-jobs.ts PATIENCE_MS', 'aem/protocol/quota/quotas'],
+  ['overlay/quota/waiting-jobs.ts WAITING_COUNT_MAX', undefined],
   ['resultStore', 'aem/service/results/backup-store'],
   ['logWeightMax', 'overlay/replica/group'],
   ['xfs/protocol/catalog/file-maps.ts UPLOAD_MS', 'xfs/protocol/catalog/catalog'],

@@ -5,6 +5,7 @@ import {
   type QuotaShortage,
   type Quotas,
   LAST_SLICE_MS,
+  withFullLimit,
 } from '../../../overlay/index.ts'
 import { LEASE_RENEWALS, shorten, Waker, unitIdOf, type UnitExit, type UnitId } from '../base/index.ts'
 import type { JobReply, UnitOrder } from '../model/index.ts'
@@ -205,7 +206,7 @@ export class UnitGrants {
       onGrant: (grant, askedMs) => {
         holder.dueMs = askedMs + GRANT_MS / LEASE_RENEWALS
         if (grant.type === 'granted') this.#acquired.set(unitId, { grant, askedMs })
-        else obstacle = grant.shortage
+        else obstacle = withFullLimit(grant.shortage, chargedAccounts(quotas, order))
         answered.wake()
       },
     }

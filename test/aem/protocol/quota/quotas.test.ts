@@ -121,6 +121,63 @@ describe('cores and GPUs', () => {
   })
 })
 
+describe("a group's quota", () => {
+  async function startGroup(cores: number): Promise<QuotaGrid> {
+    const lab = await QuotaGrid.start()
+    await lab.quotas.set({ group: 'physics' }, { cores })
+    return lab
+  }
+  const MATE = { user: CAROL, at: 1 }
+
+  test.each([
+    [{ array: '1-30' }, { cores: 2 }],
+    [{ array: '1-500' }, { cores: 2 }],
+    [{ array: '1-500', limits: { time: '1m' } }, { cores: 2 }],
+    [{ array: '1-500', limits: { time: '1h' } }, { nodes: 2 }],
+    [{ array: '1-30' }, { cores: 1 }],
+  ])('the elements of %j do not keep %j waiting', async (array, job) => {
+    const lab = await startGroup(2)
+    await lab.submit(3)
+    await lab.submit(7, array)
+    await lab.wait(12)
+    const id = await lab.submit(1, job, MATE)
+    await lab.wait(12)
+    expect(lab.states(id)).toEqual(['done'])
+    const usedSeconds = lab.coreSeconds(BOB)
+    await lab.wait(20)
+    expect(lab.coreSeconds(BOB) - usedSeconds).toBeGreaterThan(36)
+  })
+
+  test('a job passes a waiting one only if it ends before that can start', async () => {
+    const lab = await startGroup(2)
+    await lab.submit(999, { limits: { time: '1h' } })
+    await lab.submit(9, { cores: 2 }, MATE)
+    const long = await lab.submit(9, { limits: { time: '2h' } })
+    expect(lab.why(long)).toBe('the quota of group physics is 2 cores: 1 in use, 3 requested')
+    expect(lab.states(await lab.submit(9, { limits: { time: '5m' } }))).toEqual(['running'])
+  })
+
+  test('a job that waits for an endless one lets others pass after 10 minutes', async () => {
+    const lab = await startGroup(2)
+    await lab.submit(9_999)
+    await lab.submit(9, { cores: 2 }, MATE)
+    const small = await lab.submit(9)
+    await lab.wait(620)
+    expect(lab.states(small)).toEqual(['done'])
+  })
+
+  test("a job that waits for its owner's quota, or is cancelled, holds nothing back", async () => {
+    const lab = await startGroup(3)
+    await lab.quotas.set({ member: CAROL }, { cores: 2 })
+    await lab.submit(999, {}, MATE)
+    await lab.submit(9, { cores: 2 }, MATE)
+    expect(lab.states(await lab.submit(999))).toEqual(['running'])
+    lab.grid.sign('cancel', await lab.submit(9, { cores: 3 }), lab.grid.ids[0]!)
+    await lab.wait(6)
+    expect(lab.states(await lab.submit(9))).toEqual(['running'])
+  })
+})
+
 describe('core-hours', () => {
   test('a gang without a time limit is stopped when they run out, and the next period starts the waiting job', async () => {
     const lab = await QuotaGrid.start({ coreHours: 0.05, period: 'day' })
