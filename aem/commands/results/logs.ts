@@ -2,7 +2,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { isFinal, LISTED_COUNT_MAX, OUTPUT_STREAMS, parseUnitId } from '../../protocol/index.ts'
-import { findJob, placedOf, unitName, unitOutput, type UnitName } from '../../client/index.ts'
+import { findJob, placedOf, showJob, unitName, unitOutput, type UnitName } from '../../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
 import { sharesOutput, watchJob } from './watch.ts'
 import type { ResultPlan } from '../../service/index.ts'
@@ -29,7 +29,10 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     await printPlan(context, plan, options)
   })
   if (!job) return
-  if (job.warning && !options.follow) context.output.progress(inLocalTime(job.warning.text), 'warning')
+  const isOwn = async (): Promise<boolean> => (await showJob(context, job.id)).description !== undefined
+  // A program gets warnings as output, after which it could no longer be told that it is denied.
+  if (job.warning && !options.follow && (!options.isForProgram || (await isOwn())))
+    context.output.progress(inLocalTime(job.warning.text), 'warning')
   if (unit !== undefined && !job.array && unit >= job.units.length)
     throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${unit} (it has ${job.units.length})`)
   const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined
@@ -58,14 +61,17 @@ export async function logs(context: CommandContext, name: string, options: LogsO
       if (isWaiting)
         context.output.progress(`unit ${unitName(index, element)} has not started: ${inLocalTime(reason)}`, 'warning')
       else
-        await printUnit(context, { id: placed.id, index, attempt }, { element, label }).catch((thrown: unknown) => {
-          // One unreachable node must not hide the output of the other units.
-          if (!isSeveral) throw thrown
-          const error = asRoostError(thrown)
-          context.output.progress(`unit ${unitName(index, element)}: ${error.message}`, 'warning')
-          // A unit that never ran in this attempt has no output to miss.
-          if (error.code !== 'RECORD_NOT_FOUND') failures.push(error)
-        })
+        await printUnit(context, { id: placed.id, index, attempt }, { element, label }).catch(
+          async (thrown: unknown) => {
+            // One unreachable node must not hide the output of the other units.
+            if (!isSeveral) throw thrown
+            const error = asRoostError(thrown)
+            if (error.code === 'DENIED' && !(await isOwn())) throw thrown
+            context.output.progress(`unit ${unitName(index, element)}: ${error.message}`, 'warning')
+            // A unit that never ran in this attempt has no output to miss.
+            if (error.code !== 'RECORD_NOT_FOUND') failures.push(error)
+          },
+        )
     }
   const [failure] = failures
   if (failure)

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { events } from '../../../../aem/commands/status/events.ts'
 import { get } from '../../../../aem/commands/results/get.ts'
 import { list } from '../../../../aem/commands/status/list.ts'
@@ -107,6 +107,14 @@ describe('a caller other than the owner', () => {
     await expect(logs(context, id, { unit: 0 })).rejects.toMatchObject({ code: 'DENIED' })
     await expect(get(context, id, [], { to: temporaryDirectory() })).rejects.toMatchObject({ code: 'DENIED' })
     await expect(why(context, id, {})).rejects.toMatchObject({ code: 'DENIED' })
+  })
+
+  test('is denied the output of several units at once, before anything is written', async () => {
+    const { context } = terminalAt(nodes[1]!, OUTSIDER)
+    const progress = vi.fn()
+    const reading = logs({ ...context, output: { ...context.output, progress } }, id, { isForProgram: true })
+    await expect(reading).rejects.toMatchObject({ code: 'DENIED' })
+    expect(progress).not.toHaveBeenCalled()
   })
 
   test('sees the same public fields without being a member', async () => {
