@@ -60,7 +60,9 @@ export async function selectJobs(
 ): Promise<{ rows: JobRow[]; unknown: string[] }> {
   const { ids, users, names, nodes, states } = selection
   const listing = await openListing(context)
-  const isMe = (user: string): boolean => [userName(), process.env['USER'], String(process.getuid?.())].includes(user)
+  // A job may run under another account than the one that submitted it.
+  const ownNames = [userName(), process.env['USER'], process.env['SLURM_JOB_USER'], String(process.getuid?.())]
+  const isMe = (user: string): boolean => ownNames.includes(user)
   const owners =
     users && (await mapBatches(users, async (user) => (isMe(user) ? listing.me : resolveMemberId(context, user))))
   const { jobs, unknown } = ids

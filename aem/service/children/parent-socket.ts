@@ -46,10 +46,10 @@ export class ParentSocket {
       return Response.json({
         nodes: (await grid.census()).nodes.map(({ id, name, state, attributes }) => ({ id, name, state, attributes })),
       })
-    if (route === 'GET /members' || route === 'GET /vo/members') {
-      const { name = '', groups = [] } = trust.members?.get(order.owner) ?? {}
+    const { name = '', groups = [] } = trust.members?.get(order.owner) ?? {}
+    if (route === 'GET /members' || route === 'GET /vo/members')
       return Response.json({ members: [{ id: order.owner, name, groups }] })
-    }
+    if (route === `GET /vo/members/${encodeURIComponent(name)}`) return Response.json({ id: order.owner, name })
     if (/^\/jobs(\/|$)/.test(pathname))
       throw new RoostError('DENIED', '/v1/jobs is not served on $ROOST_SOCKET', {
         hint: 'run `eval "$(roost serve api env)"` in the job, and use $ROOST_API_SOCKET',

@@ -36,6 +36,17 @@ describe.skipIf(whyUnavailable(['snakemake', 'fusermount3', 'bwrap']))('jobs tha
     expect(await outputOf('n1', [probe()], '--children', '1')).toEqual(['host'])
   })
 
+  test("squeue lists a job's children by their owner's Unix name and member name", async () => {
+    const lines = [
+      'id=$(sbatch --parsable -H -J child --wrap true)',
+      'SLURM_JOB_USER=submitter squeue -h -o %j -u submitter',
+      `name=$(curl -sS --unix-socket "$ROOST_SOCKET" http://roost/members | cut -d'"' -f10)`,
+      'USER=other squeue -h -o %j -u "$name"',
+      'scancel $id',
+    ]
+    expect(await outputOf('n2', lines, '--children', '1')).toEqual(['child', 'child'])
+  })
+
   test.each(['n1', 'n2'])('a batch script on %s submits the next leg, within the first allowance', async (node) => {
     const script = [
       '#!/bin/sh',
