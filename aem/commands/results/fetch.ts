@@ -20,7 +20,7 @@ import {
 } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId } from '../../client/index.ts'
-import { partialRerunsOf } from '../runs.ts'
+import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
 import { findPlan, unitDirectory } from './plan.ts'
 import { FetchReport, filesText } from './report.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
@@ -123,6 +123,7 @@ export async function fetchResults(
     to,
     force,
     partialReruns: partialRerunsOf(context, submittedIdOf(plan.id)),
+    completedRuns: runsCompletedBy(context, submittedIdOf(plan.id)),
     parallel: plan.folder && { pipeline: pipeline ?? [] },
     suffixOf,
     isIgnored: (name) => plan.folder !== undefined && isIgnoredIn(journal.directory, join(journal.directory, name)),

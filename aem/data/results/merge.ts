@@ -26,6 +26,8 @@ interface MergeOptions extends Omit<DestinationOptions, 'policy'> {
   readonly force?: boolean | undefined
   /** The later jobs that repeat some of the job's elements. */
   readonly partialReruns?: readonly JobId[]
+  /** The earlier runs that supply the elements which the job does not repeat. */
+  readonly completedRuns?: readonly JobId[]
   /** Makes a result of a job that ran in parallel a conflict. `pipeline` has the jobs that were submitted together. */
   readonly parallel?: { readonly pipeline: readonly JobId[] } | undefined
   readonly isIgnored: (name: string) => boolean
@@ -56,6 +58,7 @@ export class Merge {
   readonly #options: MergeOptions
   readonly #writers: ReadonlyMap<ResultEntry, ResultUnit>
   readonly #units: ReadonlySet<UnitId>
+  readonly #elements: ReadonlySet<number | undefined>
   /** The attempt that is being fetched, for the job or each of its elements. */
   readonly #attempts = new Map<JobId, number>()
   /** The time of the newest file that each unit lists. */
@@ -74,6 +77,7 @@ export class Merge {
     this.#options = options
     this.#writers = new Map(entries.map(({ entry, unit }) => [entry, unit]))
     this.#units = new Set(job.units.map(({ unitId }) => unitId))
+    this.#elements = new Set(job.units.map(({ unitId }) => elementOf(unitId)))
     for (const { jobId, attempt } of job.units.flatMap(({ unitId }) => parseUnitId(unitId) ?? []))
       this.#attempts.set(jobId, attempt)
     for (const { entry, unit } of entries)
@@ -212,6 +216,12 @@ export class Merge {
     return elementOf(unit) === elementOf(this.#writers.get(entry)?.unitId) || this.#journal.hasFetched(this.#job.id)
   }
 
+  /** A partial rerun is sent the results of the other elements, which it would not have seen in the first run. */
+  #isFromOtherElement({ job, unit }: JournalRecord): boolean {
+    if (!this.#options.completedRuns?.includes(submittedIdOf(job))) return false
+    return !this.#elements.has(elementOf(unit))
+  }
+
   #record(name: string, digest: string, entry: ResultEntry, previous: LocalFile | undefined): void {
     for (const log of this.#takeAppliedLogs(name)) {
       this.destination.unlink(log.name)
@@ -263,6 +273,7 @@ export class Merge {
       return
     }
     const known = this.#journal.recordOf(name)
+    if (known && this.#isFromOtherElement(known)) return
     const local = known?.isGenerated ? await this.destination.inspect(name) : undefined
     if (!local || known?.digest !== local.digest || !this.destination.isCurrent(local)) return
     // A sandbox can also lose files, so absence counts only if something at least as new has survived there.

@@ -16,6 +16,7 @@ import {
 import { encodeStatement } from '../http/index.ts'
 import type { ResultCall } from './held-results.ts'
 import { ParallelWrites, type ParallelWrite } from './parallel-writes.ts'
+import { findOtherElementsFiles } from './partial-reruns.ts'
 import type { ResultPlans } from './result-plans.ts'
 import type { ResultRouter } from './result-router.ts'
 
@@ -36,6 +37,12 @@ interface Dependencies {
   readonly router: ResultRouter
 }
 
+/** What the jobs that were applied so far mean for the next one. */
+interface Chain {
+  readonly listings: PagedListing[]
+  readonly nameOf: (job: JobId) => Promise<string>
+}
+
 /**
  * Applies the changes of the jobs in `stage.results` to a new sandbox, in order. Returns warnings for the unit's stderr.
  * Throws `UNIT_FAILED` if a file cannot be fetched, or if two of the jobs changed it in parallel.
@@ -49,16 +56,17 @@ export async function inheritResults(
   const submission = Buffer.from(encodeStatement(order.statement!)).toString('base64')
   const warnings: string[][] = []
   const names = new Map<JobId, string>()
-  const writes = new ParallelWrites(async (id) => {
+  const nameOf = async (id: JobId): Promise<string> => {
     if (!names.has(id)) names.set(id, await dependencies.plans.nameOf(id))
     return names.get(id)!
-  })
+  }
+  const chain: Chain = { listings: [], nameOf }
   for (const reference of order.earlierJobs ?? []) {
     const jobId = earlierJobFor(reference, order.array?.index)
     for (let tries = 1; ; tries++)
       try {
         const call: ResultCall = { jobId, submission, signal, caller: { via: 'process' } }
-        warnings.push(await apply(dependencies, order, sandbox, call, writes))
+        warnings.push(await apply(dependencies, order, sandbox, call, chain))
         break
       } catch (thrown) {
         if (thrown instanceof ParallelWriteError) throw thrown
@@ -75,7 +83,7 @@ async function apply(
   { overlay }: UnitOrder,
   sandbox: string,
   call: ResultCall,
-  writes: ParallelWrites,
+  { listings, nameOf }: Chain,
 ): Promise<string[]> {
   const source: ResultSource = {
     list: (request) => router.list(request, call),
@@ -90,15 +98,18 @@ async function apply(
     policy: overlay ? { decide: () => 'replace' } : LAST_WRITER_WINS,
     suffix: `.roost-${call.jobId.slice(0, 10)}`,
   })
-  if (!overlay) await requireNoConflicts(writes.find(listing, destination))
+  if (!overlay) await requireNoConflicts(new ParallelWrites(listings, nameOf).find(listing, destination))
+  const spared = await findOtherElementsFiles(units, listing, overlay ? [] : listings, nameOf)
   const slice = new TimeSlice()
   for (const { entry } of listing) {
-    if (entry.type === 'deleted') await destination.remove(entry, { isForced: Boolean(overlay) })
+    if (entry.type === 'deleted' && !spared.has(entry.name))
+      await destination.remove(entry, { isForced: Boolean(overlay) })
     if (slice.isOver) await slice.next()
   }
   const warnings = [exited.length < units.length ? ['the files of its unfinished units are not included'] : []]
+  if (spared.size > 0) warnings.push(['the results of other elements that it deleted are kept'])
   for (const { entries } of listing.pages()) warnings.push(await applyPage(source, entries, destination))
-  writes.add(listing)
+  listings.push(listing)
   return warnings.flat().map((text) => `job ${call.jobId}: ${text}`)
 }
 

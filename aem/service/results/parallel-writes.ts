@@ -23,14 +23,15 @@ export interface ParallelWrite {
  * those jobs, so it goes by their results: both started from the same version of the file, or both created it.
  */
 export class ParallelWrites {
-  readonly #earlier: PagedListing[] = []
+  readonly #earlier: readonly PagedListing[]
   readonly #nameOf: (job: JobId) => Promise<string>
 
-  constructor(nameOf: (job: JobId) => Promise<string>) {
+  constructor(earlier: readonly PagedListing[], nameOf: (job: JobId) => Promise<string>) {
+    this.#earlier = earlier
     this.#nameOf = nameOf
   }
 
-  /** Yields the conflicts of a job's results with those that were added. Call it before they are applied. */
+  /** Yields the conflicts of a job's results with the earlier ones. Call it before they are applied. */
   async *find(listing: PagedListing, sandbox: Pick<Destination, 'statsOf'>): AsyncGenerator<ParallelWrite, void, void> {
     if (this.#earlier.length === 0) return
     const slice = new TimeSlice()
@@ -55,10 +56,6 @@ export class ParallelWrites {
         yield { name, jobs: [other.job, write.job] }
       }
     }
-  }
-
-  add(listing: PagedListing): void {
-    this.#earlier.push(listing)
   }
 
   async #conflictOf(

@@ -51,7 +51,14 @@ function file(name: string, text: string, fields: Partial<FileEntry> = {}): Resu
 /** Downloads the results of an array's elements. The stream arrives byte by byte, so that every frame is split. */
 async function fetch(
   elements: readonly Result[][],
-  { id = 'a', after = [] as string[], hasExited = true, to = root, pipeline = undefined as string[] | undefined } = {},
+  {
+    id = 'a',
+    after = [] as string[],
+    hasExited = true,
+    to = root,
+    pipeline = undefined as string[] | undefined,
+    completes = [] as string[],
+  } = {},
   attempt = 1,
 ): Promise<Download> {
   const units = elements.map((_, element) => ({
@@ -89,6 +96,7 @@ async function fetch(
   const merge = new Merge(journal, job, entries, {
     to,
     suffix: '.job',
+    completedRuns: completes.map(idOf),
     parallel: pipeline && { pipeline: pipeline.map(idOf) },
     suffixOf: (old) => `.roost-${old[0]}`,
     isIgnored,
@@ -291,6 +299,13 @@ test("a job's deletions remove only untouched files that jobs created", async ()
   const files = ['out/x', 'edited', 'source'].map((name): Result => ({ type: 'deleted', name, ...sent(name) }))
   await fetch([[...['out', 'own', '..'].map((name): Result => ({ type: 'deleted', name })), ...files]], { id: 'b' })
   expect(readdirSync(root)).toEqual(['edited', 'own', 'source'])
+})
+
+test('a partial rerun deletes only the results of the elements that it repeats', async () => {
+  await fetch([[file('partial', 'a')], [file('other', 'a')]])
+  const deletions = ['partial', 'other'].map((name): Result => ({ type: 'deleted', name, ...sent(name) }))
+  await fetch([[...deletions, file('whole', 'b')]], { id: 'b', completes: ['a'] })
+  expect(treeOf(root)).toEqual({ other: 'a', whole: 'b' })
 })
 
 test('a result may turn from a file into a directory, and back', async () => {

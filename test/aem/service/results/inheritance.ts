@@ -13,11 +13,15 @@ export type Elements = readonly Iterable<ResultEntry>[]
 export const jobIdAt = (at: number): string => 'abc'[at]!.repeat(26)
 
 /** Applies the results of arrays to a sandbox, and returns the warnings. Each file has the number of its element. */
-export function inherit(sandbox: string, jobs: readonly Elements[]): Promise<string[]> {
+export function inherit(
+  sandbox: string,
+  jobs: readonly Elements[],
+  { name = undefined as string | undefined } = {},
+): Promise<string[]> {
   const elementsOf = (id: string): Elements => jobs['abc'.indexOf(id[0]!)]!
   const elementOf = (unitId: string): string => /_(\d)/.exec(unitId)![1]!
   const plans = {
-    nameOf: async (id: string) => id,
+    nameOf: async (id: string) => name ?? id,
     unitsOf: async (id: string) =>
       elementsOf(id).map((_, element) => ({
         unitId: `${id}_${element}.1.0`,

@@ -49,3 +49,14 @@ test('a file that a job has deleted does not conflict with a later one', async (
   await inherit(sandbox, [[[file('m', 'one')]], [[deletion]], [[], [file('m', 'two')]]])
   expect(readFileSync(join(sandbox, 'm'), 'utf8')).toBe('1')
 })
+
+test.each([
+  { what: 'a partial rerun', name: 'sweep', left: ['other'] },
+  { what: 'another array', name: undefined, left: [] },
+])('after $what has deleted the results of two elements, $left is left', async ({ name, left }) => {
+  const sandbox = temporaryDirectory()
+  const base = { bytes: 1, mtimeMs: 1e12 }
+  const deletions = ['partial', 'other'].map((path): ResultEntry => ({ type: 'deleted', name: path, base }))
+  await inherit(sandbox, [[[file('partial', 'one')], [file('other', 'two')]], [deletions]], { name })
+  expect(readdirSync(sandbox)).toEqual(left)
+})
