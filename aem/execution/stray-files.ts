@@ -2,6 +2,7 @@ import { lstatSync, opendirSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { HOME_NAME } from './environment.ts'
+import { STRAY_MARKERS } from './results/index.ts'
 import { noteInOutput, type Unit } from './unit.ts'
 
 /** The caches, settings and histories that programs write to a home directory without being asked. */
@@ -27,7 +28,7 @@ export function warnOfFilesBeside(unit: Unit): boolean {
       return findFiles(parent, (path) => path === child).map((path) => '../'.repeat(at + 1) + path)
     })
     if (files.length === 0) return false
-    writeFileSync(join(directory.path, 'beside-noted'), '', { flag: 'wx' })
+    writeFileSync(join(directory.path, STRAY_MARKERS.beside), '', { flag: 'wx' })
     noteInOutput(unit, `warning: files written outside the job's folder are not fetched: ${listOf(files)}`)
     noteInOutput(unit, `\`..\` is ${dirname(work)} on ${hostname()}; copy them before the job's files expire`)
     noteInOutput(unit, "write results to the job's folder, or submit from a folder that also contains these paths")
@@ -45,7 +46,7 @@ export function warnOfHomeFiles(unit: Unit): boolean {
   try {
     const files = findFiles(join(directory.tmp, HOME_NAME), (path) => INCIDENTAL.test(path))
     if (files.length === 0) return false
-    writeFileSync(join(directory.path, 'home-noted'), '', { flag: 'wx' })
+    writeFileSync(join(directory.path, STRAY_MARKERS.home), '', { flag: 'wx' })
     noteInOutput(unit, `warning: files left in HOME are not fetched: ${listOf(files.map((path) => `~/${path}`))}`)
     noteInOutput(unit, `write results to the job's folder${unit.cache ? ', and downloads to ~/.cache' : ''}`)
     return true

@@ -96,14 +96,15 @@ export class FetchReport {
   }
 
   /** Reports the changes that were not applied: caches, and deletions of anything but untouched results. */
-  addLeftBehind({ id, folder }: ResultPlan, { entries }: Listing, { removed }: Merge): void {
+  addLeftBehind({ id, folder }: ResultPlan, { entries }: Listing, { removed, spared }: Merge): void {
     // A deleted directory has no base.
     const deleted = entries.flatMap(({ entry }) => (folder && entry.type === 'deleted' && entry.base ? entry.name : []))
     for (const name of deleted) this.#deleted.add(name)
     const left = [...new Set(deleted)].filter((name) => !removed.has(name))
     if (left.length > 0) {
       const outcome = removed.size > 0 ? 'your copies were kept' : 'nothing was deleted here'
-      this.#output.progress(`the job deleted ${filesText(left.length, left)}; ${outcome}`, 'warning')
+      const reason = spared.size > 0 ? ', because it also had files that were not fetched' : ''
+      this.#output.progress(`the job deleted ${filesText(left.length, left)}; ${outcome}${reason}`, 'warning')
     }
     const caches = cachesIn(entries)
     if (caches.length > 0)

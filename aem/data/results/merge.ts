@@ -8,7 +8,7 @@ import { Destination, isUnchangedInput, type Decision, type DestinationOptions, 
 import type { ResultEntry } from './entries.ts'
 import { identityOf, type JournalRecord } from './journal-file.ts'
 import type { Journal } from './journal.ts'
-import type { ListedEntry, ResultUnit } from './listing.ts'
+import { cachesIn, type ListedEntry, type ResultUnit } from './listing.ts'
 
 export interface FetchedJob {
   readonly id: JobId
@@ -53,6 +53,8 @@ export class Merge {
   readonly removed = new Set<string>()
   /** The files that a job which ran in parallel wrote too, each with that job. */
   readonly contested = new Map<string, JobId>()
+  /** The results that the job deleted, but may have moved to a place that is not fetched. */
+  readonly spared = new Set<string>()
   readonly #journal: Journal
   readonly #job: FetchedJob
   readonly #options: MergeOptions
@@ -65,6 +67,7 @@ export class Merge {
   readonly #newestMs = new Map<UnitId | undefined, number>()
   /** Whether every unit has exited and could list and offer all its files. Otherwise nothing is deleted. */
   readonly #isWhole: boolean
+  readonly #hasUnfetchedFiles: boolean
   /** The names for the job's files of a database that has also changed here. */
   readonly #diverted = new Map<string, string>()
   /** The local journals and logs that the job has applied to each database. They go when that is replaced. */
@@ -84,6 +87,7 @@ export class Merge {
       if (entry.type === 'file')
         this.#newestMs.set(unit.unitId, Math.max(entry.mtimeMs, this.#newestMs.get(unit.unitId) ?? 0))
     this.#isWhole = job.units.every(({ hasExited }) => hasExited) && !entries.some(({ entry }) => isGap(entry))
+    this.#hasUnfetchedFiles = cachesIn(entries).length > 0 || entries.some(({ entry }) => entry.type === 'skipped')
     this.destination = new Destination(options.to, {
       ...options,
       policy: {
@@ -278,10 +282,12 @@ export class Merge {
     if (!local || known?.digest !== local.digest || !this.destination.isCurrent(local)) return
     // A sandbox can also lose files, so absence counts only if something at least as new has survived there.
     const isOutlived = Math.floor(local.stats.mtimeMs) <= (this.#newestMs.get(known.unit) ?? -Infinity)
-    if ((this.#isOwn(known) && isOutlived) || this.#wasSent(local, entry)) {
+    const isDeleted = (this.#isOwn(known) && isOutlived) || this.#wasSent(local, entry)
+    if (isDeleted && !this.#hasUnfetchedFiles) {
       this.destination.unlink(name)
       this.removed.add(name)
     } else if (this.#isOwn(known) || this.#isFromEarlierAttempt(known)) this.#setAside(local)
+    else if (isDeleted) this.spared.add(name)
   }
 
   #wasSent(local: LocalFile, entry: ResultEntry): boolean {

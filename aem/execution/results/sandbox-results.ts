@@ -15,6 +15,7 @@ import { contentsOf, differenceOf } from './changes.ts'
 import { FileOpener } from './open-within.ts'
 import { isCache } from './sandbox-walk.ts'
 import type { Selector } from './selector.ts'
+import { strayPlacesOf } from './stray-markers.ts'
 
 /** The results of one unit, in its sandbox or in a backup. */
 export interface UnitResults {
@@ -43,12 +44,16 @@ export class SandboxResults implements UnitResults {
     if (this.#order.tasks && this.#order.index > 0) return []
     const [all, slice] = [new EntryList(), new TimeSlice()]
     const { entries, removedDirectories } = await differenceOf(this.#directory)
+    let hasDeletions = false
     for (const entry of entries) {
+      hasDeletions ||= entry.type === 'deleted'
       const isNamed = entry.type === 'cache' && selector?.names(entry.name)
       if (isNamed) await all.pushAll(await contentsOf(this.#directory.work, entry.name))
       else all.push(entry)
       if (slice.isOver) await slice.next()
     }
+    // A deleted file may have moved to such a place, so the owner must keep its copy.
+    if (hasDeletions && this.#order.folder?.here) await all.pushAll(strayPlacesOf(this.#directory))
     // The owner removes such a directory only if a job created it and nothing is left in it.
     const removed = this.#order.folder?.here && !this.#order.overlay ? removedDirectories : []
     const room = Math.max(0, ENTRIES_COUNT_MAX - entries.length)

@@ -308,6 +308,16 @@ test('a partial rerun deletes only the results of the elements that it repeats',
   expect(treeOf(root)).toEqual({ other: 'a', whole: 'b' })
 })
 
+test.each<[Result, string[]]>([
+  [{ type: 'cache', name: '.cache' }, ['result']],
+  [{ type: 'skipped', name: '~', reason: '', isError: false }, ['result']],
+  [{ type: 'cache', name: '__pycache__' }, []],
+])('a deleted result stays if it may have moved to what is not fetched: %j', async (unfetched, left) => {
+  await fetch([[file('result', 'a')]])
+  await fetch([[{ type: 'deleted', name: 'result', ...sent('result') }, unfetched]], { id: 'b' })
+  expect(readdirSync(root)).toEqual(left)
+})
+
 test('a result may turn from a file into a directory, and back', async () => {
   await fetch([[file('model', 'a')]])
   await fetch([[directory('model'), file('model/x', 'b')]], { id: 'b' })
