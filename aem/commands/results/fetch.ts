@@ -1,5 +1,4 @@
-import { existsSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { join } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { barText, ProgressLine } from '../../../lib/terminal/index.ts'
@@ -23,6 +22,7 @@ import { shortId } from '../../client/index.ts'
 import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
 import { findPlan, unitDirectory } from './plan.ts'
 import { FetchReport, filesText } from './report.ts'
+import { folderPath, isSubmitDirectory } from './submit-directory.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
 
@@ -65,7 +65,8 @@ export async function bringBack(
   try {
     const plan = await findPlan(context, id)
     const { folder, outputs = [] } = plan
-    if (folder && !folder.isShared) await fetchFolder(context, plan, { to: folderPath(plan), pipeline }, report)
+    if (folder && !folder.isShared)
+      await fetchFolder(context, plan, { to: folderPath(context, plan), pipeline }, report)
     else if (!folder && outputs.length > 0)
       await fetchResults(context, plan, { to: '.', selection: { outputs }, updates: true }, report)
     const paths = [...new Set(report.files.map(({ path }) => path))]
@@ -79,13 +80,6 @@ export async function bringBack(
     context.output.progress(`${message}; ${advice}`, 'warning')
     return { isComplete: false, report: report.toJSON() }
   }
-}
-
-/** Returns the submit directory if it is on this machine, and otherwise the current one. */
-export function folderPath({ folder }: ResultPlan): string {
-  if (!folder?.isLocal || folder.directory === undefined || !existsSync(folder.directory)) return '.'
-  const path = relative('.', folder.directory) || '.'
-  return path.startsWith('..') ? folder.directory : path
 }
 
 /** Fetches all of a job's results, after those of the jobs that it built on, unless they were fetched before. */
@@ -143,15 +137,19 @@ export async function fetchResults(
   line?.end()
   const isComplete = listing.failures.length === 0 && downloaded.skipped.every(({ error }) => !error)
   const isFinal = !selection && plan.hasEnded && isComplete
+  // Single files are also fetched into directories that have nothing to do with the job.
+  const isForProject = plan.folder !== undefined && (isFinal || isSubmitDirectory(context, plan, to))
+  const hasArrived = downloaded.placed.length > 0
   try {
     if (plan.folder) merging.recordDirectories()
     if (isFinal && plan.folder && !plan.missingCount) await merging.applyDeletions()
-    if (isFinal && downloaded.placed.length > 0) merging.markFetched()
+    if (isFinal && hasArrived) merging.markFetched()
+    else if (isForProject && hasArrived) merging.markPartlyFetched()
   } catch (thrown) {
     failOnDisk(thrown)
   }
   journal.save()
-  if (isFinal && plan.folder && downloaded.placed.length > 0) await markEdits(context, to)
+  if (isForProject && hasArrived) await markEdits(context, to)
   report.addMerge(merging, to)
   if (context.signal.aborted) throw new RoostError('CANCELLED', 'interrupted before all files were fetched')
   report.addListing(plan, listing)

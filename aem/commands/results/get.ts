@@ -7,11 +7,12 @@ import type { ResultPlan } from '../../service/index.ts'
 import { shortId, unitName } from '../../client/index.ts'
 import { sizeText } from '../../../lib/terminal/index.ts'
 import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
-import { fetchFolder, fetchResults, folderPath } from './fetch.ts'
+import { fetchFolder, fetchResults } from './fetch.ts'
 import { findPlan } from './plan.ts'
 import { FetchReport, filesText, unitFields } from './report.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
+import { folderPath } from './submit-directory.ts'
 
 export interface GetOptions {
   readonly unit?: number
@@ -59,9 +60,10 @@ export async function get(
     if (to !== undefined) throw new RoostError('CONFLICT', message, { hint: 'copy them from there' })
     context.output.progress(message, 'warning')
   } else if (options.list) return list(context, plan, selection, report)
-  else if (plan.folder && isWhole)
-    for (const run of runs) await fetchFolder(context, run, { to: to ?? folderPath(plan), force }, report)
-  else
+  else if (plan.folder && isWhole) {
+    const directory = to ?? folderPath(context, plan)
+    for (const run of runs) await fetchFolder(context, run, { to: directory, force }, report)
+  } else
     for (const run of withNewestElements(runs))
       await fetchResults(context, run, { selection, to: to ?? '.', force, merge }, report)
   if (plan.folder && !selection.paths) await warnOfScriptErrors(context, plan)

@@ -15,7 +15,8 @@ export { byName, EntryList, jsonPieces, sortEntries, type ResultEntries } from '
 export { readRange, sha256Of } from './file-io.ts'
 export { FilePrefix } from './file-prefix.ts'
 export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'
-export { Journal } from './journal.ts'
+export { Journal, sentIdentityOf } from './journal.ts'
+export { directoryIdentityOf } from './journal-file.ts'
 export { Merge, type FetchedJob } from './merge.ts'
 export {
   cachesIn,

@@ -13,7 +13,7 @@ const UNSAVED_COUNT_MAX = 200
 
 /**
  * A fetched file or link, or a directory if the name ends with a slash. A job whose results were all fetched has a
- * record named `/JOB`, and an upload of the directory one named `/TIME`.
+ * record named `/JOB`, one that was fetched in part `/JOB.part`, and an upload of the directory one named `/TIME`.
  * Older records lack the optional fields, apart from `digest` and `after`.
  */
 export interface JournalRecord {
@@ -117,8 +117,8 @@ export class JournalFile {
   #paths(): string[] {
     const stateDir = this.#stateDir
     if (stateDir === undefined) return []
-    const identity = ignoringErrors(() => identityOf(fs.statSync(this.#directory)))
-    return [this.#directory, identity ?? []].flat().map((key) => join(stateDir, 'results', hash('sha256', key)))
+    const identity = directoryIdentityOf(this.#directory)
+    return [this.#directory, identity ?? []].flat().map((key) => pathFor(stateDir, key))
   }
 }
 
@@ -126,6 +126,20 @@ export class JournalFile {
 export function identityOf(stats: fs.Stats): string | undefined {
   if (!stats.isDirectory()) return `${stats.ino} ${stats.mtimeMs} ${stats.size}`
   return stats.birthtimeMs > 0 ? `${stats.ino} ${stats.birthtimeMs}` : undefined
+}
+
+/** Returns the identity of the directory at a path, if it exists and its file system stores creation times. */
+export function directoryIdentityOf(path: string): string | undefined {
+  return ignoringErrors(() => identityOf(fs.statSync(path)))
+}
+
+/** Returns the records of every directory that has been at a real path, whatever is there now. */
+export function recordsAt(stateDir: string | undefined, directory: string): JournalRecord[] {
+  return stateDir === undefined ? [] : readRecords(pathFor(stateDir, directory))
+}
+
+function pathFor(stateDir: string, key: string): string {
+  return join(stateDir, 'results', hash('sha256', key))
 }
 
 function inodeOf(path: string | undefined): number | undefined {

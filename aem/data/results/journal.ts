@@ -3,7 +3,14 @@ import { dirname, join, resolve } from 'node:path'
 import { submittedIdOf, type JobId } from '../../protocol/index.ts'
 import { isWithin, mainFileOf } from '../disk/index.ts'
 import type { EarlierResults } from '../folders/scan/index.ts'
-import { identityOf, ignoringErrors, JournalFile, type JournalRecord } from './journal-file.ts'
+import {
+  directoryIdentityOf,
+  identityOf,
+  ignoringErrors,
+  JournalFile,
+  recordsAt,
+  type JournalRecord,
+} from './journal-file.ts'
 
 /** For how many of the latest jobs an edit during the run is noticed. Each costs a comparison for every file sent. */
 const RECENT_JOBS_COUNT = 100
@@ -31,7 +38,7 @@ export class Journal implements EarlierResults {
 
   constructor(stateDir: string | undefined, directory: string) {
     this.#stateDir = stateDir
-    this.directory = ignoringErrors(() => realpathSync(directory)) ?? resolve(directory)
+    this.directory = realPathOf(directory)
     this.#own = new JournalFile(stateDir, this.directory)
     this.#sourcesIn(this.directory)
   }
@@ -94,19 +101,22 @@ export class Journal implements EarlierResults {
     return times.length > 0 && this.recognises(name, stats) ? [] : times
   }
 
+  /** Notes the newest result of a job that is not yet fetched as a whole, for `laterTimesOf`. */
+  recordPartialFetch(job: JobId, readAtMs: number, lastWriteMs: number): void {
+    const name = `/${job}.part`
+    const knownMs = (this.jobRecordOf(job) ?? this.#own.records.get(name))?.lastWriteMs ?? 0
+    if (lastWriteMs > knownMs) this.add({ name, job, readAtMs, lastWriteMs })
+  }
+
   /** Notes the end of an upload, for a job that has no id yet. */
   recordUpload(readAtMs: number): void {
-    this.add({ name: `/${readAtMs}`, job: '', readAtMs })
+    this.add({ name: `/${readAtMs}`, job: '', readAtMs, identity: directoryIdentityOf(this.directory) })
     this.save()
   }
 
-  /** Returns when the directory was read for a job, judging by the upload that ended closest to its submission. */
+  /** Returns when the directory was read for a job. */
   readTimeOf(submittedAtMs: number): number {
-    const distanceOf = ({ atMs }: JournalRecord): number => Math.abs(atMs - submittedAtMs)
-    const [upload] = [...this.#own.records.values()]
-      .filter((record) => record.job === '' && distanceOf(record) < SUBMISSION_MS_MAX)
-      .sort((one, other) => distanceOf(one) - distanceOf(other))
-    return upload?.readAtMs ?? submittedAtMs
+    return uploadFor([...this.#own.records.values()], submittedAtMs)?.readAtMs ?? submittedAtMs
   }
 
   add(record: Omit<JournalRecord, 'atMs'>): void {
@@ -148,4 +158,25 @@ export class Journal implements EarlierResults {
     this.#sources.set(directory, sources)
     return sources
   }
+}
+
+/** Returns the identity of the directory that was at a path when a job was sent from there, if that is known. */
+export function sentIdentityOf(
+  stateDir: string | undefined,
+  directory: string,
+  submittedAtMs: number,
+): string | undefined {
+  return uploadFor(recordsAt(stateDir, realPathOf(directory)), submittedAtMs)?.identity
+}
+
+/** Returns the upload that ended closest to a job's submission. */
+function uploadFor(records: readonly JournalRecord[], submittedAtMs: number): JournalRecord | undefined {
+  const distanceOf = ({ atMs }: JournalRecord): number => Math.abs(atMs - submittedAtMs)
+  return records
+    .filter((record) => record.job === '' && distanceOf(record) < SUBMISSION_MS_MAX)
+    .sort((one, other) => distanceOf(one) - distanceOf(other))[0]
+}
+
+function realPathOf(directory: string): string {
+  return ignoringErrors(() => realpathSync(directory)) ?? resolve(directory)
 }

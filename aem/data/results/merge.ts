@@ -171,6 +171,12 @@ export class Merge {
     })
   }
 
+  /** Records how new the results are that have arrived without the rest, so that edits during the job are noticed. */
+  markPartlyFetched(): void {
+    const { id, submittedAtMs } = this.#job
+    this.#journal.recordPartialFetch(id, this.#journal.readTimeOf(submittedAtMs), this.#lastWriteMs)
+  }
+
   #hasChangedHere({ suffix, local, entry }: DatabasePart): boolean {
     // Reading alone changes the shared memory, and creates an empty log.
     if (!local || suffix === '-shm' || local.stats.size === 0) return false

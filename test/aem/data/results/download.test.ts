@@ -107,6 +107,7 @@ async function fetch(
   merge.recordDirectories()
   await merge.applyDeletions()
   if (hasExited) merge.markFetched()
+  else merge.markPartlyFetched()
   journal.save()
   return result
 }
@@ -359,6 +360,13 @@ test('a source that was edited during a build is sent as newer than the build, a
   expect(times).toEqual([1e12 + 1, undefined])
   await fetch([[file('a.c', 'tidy', { base: { bytes: 1, mtimeMs: 1e12 + 1 } })]], { id: 'b' })
   expect(treeOf(root)).toEqual({ 'a.c': 'tidy', 'a.o': '' })
+})
+
+test('a source that was edited during a build is newer than the part of it that was fetched', async () => {
+  utimesSync(join(folderWith({ 'a.c': 'x' }, root), 'a.c'), 1_000, 1_000)
+  await fetch([[file('a.o', '')]], { hasExited: false })
+  expect((await select()).entries).toMatchObject([{ laterMtimeMs: 1e12 + 1 }, { path: 'a.o' }])
+  expect(new Journal(stateDir, root).hasFetched(idOf('a'))).toBe(false)
 })
 
 test("a job's view of the folder dates from the start of its upload", () => {
