@@ -51,6 +51,7 @@ export {
   redirectVariables,
   SandboxResults,
   sealResults,
+  visitAll,
   Selector,
   UnitLog,
   withBaselineInside,

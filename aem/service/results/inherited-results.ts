@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import { earlierJobFor, OVERLAY_ROOT, type JobId, type UnitOrder } from '../../protocol/index.ts'
+import { earlierJobFor, OVERLAY_ROOT, submittedIdOf, type JobId, type UnitOrder } from '../../protocol/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
 import {
   cachesIn,
@@ -14,10 +14,11 @@ import {
   type ResultUnit,
 } from '../../data/results/index.ts'
 import { encodeStatement } from '../http/index.ts'
+import { FolderEdits } from './folder-edits.ts'
 import type { ResultCall } from './held-results.ts'
 import { ParallelWrites, type ParallelWrite } from './parallel-writes.ts'
 import { findOtherElementsFiles } from './partial-reruns.ts'
-import type { ResultPlans } from './result-plans.ts'
+import type { JobOutline, ResultPlans } from './result-plans.ts'
 import type { ResultRouter } from './result-router.ts'
 
 /** A second try finds the backup of a node that went down during the first. */
@@ -40,7 +41,9 @@ interface Dependencies {
 /** What the jobs that were applied so far mean for the next one. */
 interface Chain {
   readonly listings: PagedListing[]
-  readonly nameOf: (job: JobId) => Promise<string>
+  /** By the id of each job or whole array. Empty with an overlay. */
+  readonly outlines: ReadonlyMap<JobId, JobOutline>
+  readonly edits: FolderEdits
 }
 
 /**
@@ -55,26 +58,31 @@ export async function inheritResults(
 ): Promise<string[]> {
   const submission = Buffer.from(encodeStatement(order.statement!)).toString('base64')
   const warnings: string[][] = []
-  const names = new Map<JobId, string>()
-  const nameOf = async (id: JobId): Promise<string> => {
-    if (!names.has(id)) names.set(id, await dependencies.plans.nameOf(id))
-    return names.get(id)!
+  const jobIds = (order.earlierJobs ?? []).map((reference) => earlierJobFor(reference, order.array?.index))
+  const outlines = new Map<JobId, JobOutline>()
+  for (const id of new Set(order.overlay ? [] : jobIds.map(submittedIdOf)))
+    outlines.set(id, await withRetries(id, signal, () => dependencies.plans.outlineOf(id)))
+  const edits = new FolderEdits(sandbox)
+  if (order.folder?.here && outlines.size > 0)
+    await edits.scan(Math.min(...[...outlines.values()].map(({ submittedAtMs }) => submittedAtMs)))
+  const chain: Chain = { listings: [], outlines, edits }
+  for (const jobId of jobIds) {
+    const call: ResultCall = { jobId, submission, signal, caller: { via: 'process' } }
+    warnings.push(await withRetries(jobId, signal, () => apply(dependencies, order, sandbox, call, chain)))
   }
-  const chain: Chain = { listings: [], nameOf }
-  for (const reference of order.earlierJobs ?? []) {
-    const jobId = earlierJobFor(reference, order.array?.index)
-    for (let tries = 1; ; tries++)
-      try {
-        const call: ResultCall = { jobId, submission, signal, caller: { via: 'process' } }
-        warnings.push(await apply(dependencies, order, sandbox, call, chain))
-        break
-      } catch (thrown) {
-        if (thrown instanceof ParallelWriteError) throw thrown
-        if (tries === TRIES_COUNT_MAX) throw cannotInherit(jobId, thrown)
-        await setTimeout(RETRY_MS, undefined, { signal })
-      }
-  }
+  await edits.touch(new Destination(sandbox, { policy: LAST_WRITER_WINS }))
   return warnings.flat()
+}
+
+async function withRetries<Result>(jobId: JobId, signal: AbortSignal, run: () => Promise<Result>): Promise<Result> {
+  for (let tries = 1; ; tries++)
+    try {
+      return await run()
+    } catch (thrown) {
+      if (thrown instanceof ParallelWriteError) throw thrown
+      if (tries === TRIES_COUNT_MAX) throw cannotInherit(jobId, thrown)
+      await setTimeout(RETRY_MS, undefined, { signal })
+    }
 }
 
 /** With an overlay, the jobs are steps in one file system, so everything in it carries over, whatever its age. */
@@ -83,7 +91,7 @@ async function apply(
   { overlay }: UnitOrder,
   sandbox: string,
   call: ResultCall,
-  { listings, nameOf }: Chain,
+  { listings, outlines, edits }: Chain,
 ): Promise<string[]> {
   const source: ResultSource = {
     list: (request) => router.list(request, call),
@@ -98,17 +106,19 @@ async function apply(
     policy: overlay ? { decide: () => 'replace' } : LAST_WRITER_WINS,
     suffix: `.roost-${call.jobId.slice(0, 10)}`,
   })
+  const nameOf = (id: JobId): string => outlines.get(id)!.name
   if (!overlay) await requireNoConflicts(new ParallelWrites(listings, nameOf).find(listing, destination))
   const spared = await findOtherElementsFiles(units, listing, overlay ? [] : listings, nameOf)
   const slice = new TimeSlice()
   for (const { entry } of listing) {
     if (entry.type === 'deleted' && !spared.has(entry.name))
-      await destination.remove(entry, { isForced: Boolean(overlay) })
+      await destination.remove(entry, { isForced: Boolean(overlay) || edits.wasSentLater(entry) })
     if (slice.isOver) await slice.next()
   }
   const warnings = [exited.length < units.length ? ['the files of its unfinished units are not included'] : []]
   if (spared.size > 0) warnings.push(['the results of other elements that it deleted are kept'])
   for (const { entries } of listing.pages()) warnings.push(await applyPage(source, entries, destination))
+  if (!overlay) await edits.add(listing, outlines.get(submittedIdOf(call.jobId))!.submittedAtMs)
   listings.push(listing)
   return warnings.flat().map((text) => `job ${call.jobId}: ${text}`)
 }

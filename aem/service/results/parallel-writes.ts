@@ -24,9 +24,9 @@ export interface ParallelWrite {
  */
 export class ParallelWrites {
   readonly #earlier: readonly PagedListing[]
-  readonly #nameOf: (job: JobId) => Promise<string>
+  readonly #nameOf: (job: JobId) => string
 
-  constructor(earlier: readonly PagedListing[], nameOf: (job: JobId) => Promise<string>) {
+  constructor(earlier: readonly PagedListing[], nameOf: (job: JobId) => string) {
     this.#earlier = earlier
     this.#nameOf = nameOf
   }
@@ -50,7 +50,7 @@ export class ParallelWrites {
       for (const listed of entries) {
         const { name } = listed.entry
         const [write, earlier] = [writeOf(listed), writes.get(name)]
-        const other = write && earlier && (await this.#conflictOf(name, write, earlier, sandbox))
+        const other = write && earlier && this.#conflictOf(name, write, earlier, sandbox)
         if (!other) continue
         writes.delete(name)
         yield { name, jobs: [other.job, write.job] }
@@ -58,28 +58,28 @@ export class ParallelWrites {
     }
   }
 
-  async #conflictOf(
+  #conflictOf(
     name: string,
     write: Write,
     earlier: readonly Write[],
     sandbox: Pick<Destination, 'statsOf'>,
-  ): Promise<Write | undefined> {
+  ): Write | undefined {
     for (const other of earlier) {
       if (submittedIdOf(other.job) === submittedIdOf(write.job)) continue
       if (!isSameVersion(other.base, write.base) || other.sha256 === write.sha256) continue
       // The user has merged the two versions since.
       const localMs = sandbox.statsOf(name)?.mtimeMs ?? 0
       if (localMs > Math.max(write.mtimeMs, earlier.at(-1)!.mtimeMs, other.mtimeMs) + MTIME_TOLERANCE_MS) continue
-      if (!(await this.#areRunsOfOneElement(other.job, write.job))) return other
+      if (!this.#areRunsOfOneElement(other.job, write.job)) return other
     }
     return undefined
   }
 
   /** A partial rerun keeps the array's name and the element's index. */
-  async #areRunsOfOneElement(one: JobId, other: JobId): Promise<boolean> {
+  #areRunsOfOneElement(one: JobId, other: JobId): boolean {
     const element = parseElementId(one)?.element
     if (element === undefined || element !== parseElementId(other)?.element) return false
-    return (await this.#nameOf(submittedIdOf(one))) === (await this.#nameOf(submittedIdOf(other)))
+    return this.#nameOf(submittedIdOf(one)) === this.#nameOf(submittedIdOf(other))
   }
 }
 

@@ -11,7 +11,7 @@ export async function findOtherElementsFiles(
   units: readonly ResultUnit[],
   listing: PagedListing,
   earlier: readonly PagedListing[],
-  nameOf: (job: JobId) => Promise<string>,
+  nameOf: (job: JobId) => string,
 ): Promise<Set<string>> {
   const [names, slice] = [new Set<string>(), new TimeSlice()]
   const repeated = new Set(units.flatMap(({ element }) => element ?? []))
@@ -28,10 +28,10 @@ export async function findOtherElementsFiles(
       if ((type === 'file' || type === 'link') && lastWrites.has(name)) lastWrites.set(name, listed)
       if (slice.isOver) await slice.next()
     }
-  const arrayNameOf = ({ unitId }: ResultUnit): Promise<string> => nameOf(submittedIdOf(parseUnitId(unitId)!.jobId))
+  const arrayNameOf = ({ unitId }: ResultUnit): string => nameOf(submittedIdOf(parseUnitId(unitId)!.jobId))
   for (const [name, listed] of lastWrites) {
     if (listed?.unit.element === undefined || repeated.has(listed.unit.element)) continue
-    if ((await arrayNameOf(listed.unit)) === (await arrayNameOf(units[0]!))) names.add(name)
+    if (arrayNameOf(listed.unit) === arrayNameOf(units[0]!)) names.add(name)
   }
   return names
 }

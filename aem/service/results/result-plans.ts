@@ -41,6 +41,8 @@ export interface ResultPlansDependencies extends Pick<
   localUnitIds(arrayId: JobId): Promise<readonly UnitId[]>
 }
 
+export type JobOutline = Pick<Job, 'name' | 'submittedAtMs'>
+
 type StartedUnit = Pick<ResultUnit, 'unitId' | 'node' | 'hasExited'>
 
 /** Works out which units of a job have results, and where they ran. */
@@ -104,9 +106,10 @@ export class ResultPlans {
     return chooseUnits(id, [...started.values()], attempt)
   }
 
-  /** Returns a job's name, which any member may read. */
-  async nameOf(id: JobId): Promise<string> {
-    return (await this.#dependencies.remoteJobs.look(id)).name
+  /** Returns a job's name and time of submission, which any member may read. */
+  async outlineOf(id: JobId): Promise<JobOutline> {
+    const { name, submittedAtMs } = await this.#dependencies.remoteJobs.look(id)
+    return { name, submittedAtMs }
   }
 
   /** Returns the nodes on which units of a job, array or element have exited. */

@@ -10,6 +10,8 @@ import { inheritResults } from '../../../../aem/service/results/inherited-result
 /** The results of each element of an array. */
 export type Elements = readonly Iterable<ResultEntry>[]
 
+export const SUBMITTED_AT_MS = 1e12 - 60_000
+
 export const jobIdAt = (at: number): string => 'abc'[at]!.repeat(26)
 
 /** Applies the results of arrays to a sandbox, and returns the warnings. Each file has the number of its element. */
@@ -21,7 +23,7 @@ export function inherit(
   const elementsOf = (id: string): Elements => jobs['abc'.indexOf(id[0]!)]!
   const elementOf = (unitId: string): string => /_(\d)/.exec(unitId)![1]!
   const plans = {
-    nameOf: async (id: string) => name ?? id,
+    outlineOf: async (id: string) => ({ name: name ?? id, submittedAtMs: SUBMITTED_AT_MS }),
     unitsOf: async (id: string) =>
       elementsOf(id).map((_, element) => ({
         unitId: `${id}_${element}.1.0`,
@@ -44,7 +46,8 @@ export function inherit(
         yield Buffer.from(elementOf(unitId))
       }),
   }
-  const order = { statement: {}, earlierJobs: jobs.map((_, at) => jobIdAt(at)) } as unknown as UnitOrder
+  const earlierJobs = jobs.map((_, at) => jobIdAt(at))
+  const order = { statement: {}, folder: { here: true }, earlierJobs } as unknown as UnitOrder
   const dependencies = { plans, router } as unknown as Parameters<typeof inheritResults>[0]
   return inheritResults(dependencies, order, sandbox, new AbortController().signal)
 }

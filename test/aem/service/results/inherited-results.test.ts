@@ -1,10 +1,10 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { ResultEntry } from '../../../../aem/data/results/index.ts'
 import { LISTING_PAGE_COUNT } from '../../../../aem/data/results/paged-listing.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
-import { inherit, jobIdAt } from './inheritance.ts'
+import { inherit, jobIdAt, SUBMITTED_AT_MS } from './inheritance.ts'
 
 const file = (name: string, sha256: string): ResultEntry => ({
   type: 'file',
@@ -59,4 +59,30 @@ test.each([
   const deletions = ['partial', 'other'].map((path): ResultEntry => ({ type: 'deleted', name: path, base }))
   await inherit(sandbox, [[[file('partial', 'one')], [file('other', 'two')]], [deletions]], { name })
   expect(readdirSync(sandbox)).toEqual(left)
+})
+
+/** Makes a sandbox whose files each date from some seconds after the jobs' submission. Results date from second 60. */
+function sandboxWith(seconds: Record<string, number>): string {
+  const sandbox = temporaryDirectory()
+  for (const [name, second] of Object.entries(seconds)) {
+    writeFileSync(join(sandbox, name), 'x')
+    utimesSync(join(sandbox, name), 0, SUBMITTED_AT_MS / 1_000 + second)
+  }
+  return sandbox
+}
+
+test('only the files that were edited while a job ran become newer than its results, in their order', async () => {
+  const seconds = { Makefile: -5, fetched: 30, header: 10, source: 20, later: 70 }
+  const sandbox = sandboxWith(seconds)
+  const fetched = { ...file('fetched', 'one'), mtimeMs: SUBMITTED_AT_MS + 30_000 }
+  await inherit(sandbox, [[[fetched]], [[file('out', 'one')]]])
+  const times = Object.keys(seconds).map((name) => Math.round(statSync(join(sandbox, name)).mtimeMs - SUBMITTED_AT_MS))
+  expect(times).toEqual([-5_000, 30_000, 60_001, 60_002, 70_000])
+})
+
+test('an edited file that a later job of the chain has deleted stays deleted', async () => {
+  const sandbox = sandboxWith({ source: 20 })
+  const deletion: ResultEntry = { type: 'deleted', name: 'source', base: { bytes: 1, mtimeMs: 1e12 + 1 } }
+  await inherit(sandbox, [[[file('out', 'one')]], [[deletion]]])
+  expect(readdirSync(sandbox)).toEqual(['out'])
 })

@@ -1,0 +1,77 @@
+import { lutimesSync } from 'node:fs'
+import { join } from 'node:path'
+import { visitAll } from '../../execution/index.ts'
+import { diskPath, TimeSlice } from '../../data/folders/index.ts'
+import { hasBuildFile, type Destination, type PagedListing, type ResultEntry } from '../../data/results/index.ts'
+
+/** Covers the precision that a modification time loses when it is set. */
+const MTIME_TOLERANCE_MS = 0.01
+
+interface Edit {
+  readonly bytes: number
+  readonly mtimeMs: number
+  /** The time just after the results of the last job that ran during the edit. */
+  laterMs?: number
+}
+
+/**
+ * Finds the files of a folder that were edited while an earlier job ran, and dates them after that job's results, so that
+ * make rebuilds those. It chooses the times that the owner's machine does once it has the results (`Journal.laterTimesOf`
+ * and `touchEdits`), which then recognises the files as the ones that it sent.
+ */
+export class FolderEdits {
+  readonly #sandbox: string
+  readonly #edits = new Map<string, Edit>()
+
+  constructor(sandbox: string) {
+    this.#sandbox = sandbox
+  }
+
+  /** Notes the files that are newer than the first job's submission. Call it before any results are applied. */
+  async scan(sinceMs: number): Promise<void> {
+    await visitAll(this.#sandbox, '', {
+      see: (visit) => {
+        if ('problem' in visit || !visit.stats.isFile() || visit.stats.mtimeMs <= sinceMs) return
+        this.#edits.set(visit.name, { bytes: visit.stats.size, mtimeMs: visit.stats.mtimeMs })
+      },
+    })
+  }
+
+  /** Takes account of a job whose results have been applied. */
+  async add(listing: PagedListing, submittedAtMs: number): Promise<void> {
+    if (this.#edits.size === 0) return
+    const [slice, nowMs] = [new TimeSlice(), Date.now()]
+    let lastWriteMs = 0
+    for (const { entry } of listing) {
+      if (slice.isOver) await slice.next()
+      if (entry.type !== 'file') continue
+      lastWriteMs = Math.max(lastWriteMs, Math.min(entry.mtimeMs, nowMs))
+      // The file is a result that was fetched, or has just been replaced by one.
+      const edit = this.#edits.get(entry.name)
+      if (edit && edit.mtimeMs <= entry.mtimeMs + MTIME_TOLERANCE_MS) this.#edits.delete(entry.name)
+    }
+    for (const edit of this.#edits.values())
+      if (submittedAtMs < edit.mtimeMs && edit.mtimeMs <= lastWriteMs)
+        edit.laterMs = Math.max(edit.laterMs ?? 0, Math.ceil(lastWriteMs) + 1)
+  }
+
+  /** Returns whether a job started from an edited file, which had a later time in its sandbox too. */
+  wasSentLater({ name, base }: ResultEntry): boolean {
+    const edit = this.#edits.get(name)
+    if (edit?.laterMs === undefined || base?.bytes !== edit.bytes) return false
+    return base.mtimeMs >= edit.laterMs - MTIME_TOLERANCE_MS
+  }
+
+  /** Gives the edited files their later times. In a project with a build file, they keep their order. */
+  async touch(sandbox: Pick<Destination, 'statsOf'>): Promise<void> {
+    const edits = [...this.#edits].filter(([, { laterMs }]) => laterMs !== undefined)
+    if (edits.length === 0) return
+    const [slice, stepMs] = [new TimeSlice(), hasBuildFile(this.#sandbox) ? 1 : 0]
+    edits.sort(([, one], [, other]) => one.mtimeMs - other.mtimeMs)
+    for (const [rank, [name, { mtimeMs, laterMs }]] of edits.entries()) {
+      if (sandbox.statsOf(name)?.mtimeMs === mtimeMs)
+        lutimesSync(diskPath(join(this.#sandbox, name)), new Date(), new Date(laterMs! + rank * stepMs))
+      if (slice.isOver) await slice.next()
+    }
+  }
+}
