@@ -18,9 +18,16 @@ export class Stamps {
   }
 
   matches(at: number, stats: Stats): boolean {
+    return this.#field(at, CHANGE_TIME) === stats.ctimeMs && this.#looksSame(at, stats)
+  }
+
+  differsOnlyInChangeTime(at: number, stats: Stats): boolean {
+    return this.#field(at, CHANGE_TIME) !== stats.ctimeMs && this.#looksSame(at, stats)
+  }
+
+  #looksSame(at: number, stats: Stats): boolean {
     return (
       this.#field(at, INODE) === stats.ino &&
-      this.#field(at, CHANGE_TIME) === stats.ctimeMs &&
       this.#field(at, TIME) === stats.mtimeMs &&
       this.#field(at, SIZE) === stats.size &&
       this.#field(at, MODE) === stats.mode

@@ -20,6 +20,7 @@ import {
   removeBaseline,
   sealResults,
   storeBaseline,
+  type Found,
   type Sandbox,
 } from '../results/index.ts'
 import { Patterns, type ItemLists } from '../staging/index.ts'
@@ -154,7 +155,12 @@ export class UnitFolders {
     // The sandbox of a unit that exits for a checkpoint is archived afterwards.
     if (tracked === undefined || unit.order.checkpoint) return
     const [{ copy }, directory] = [tracked, unit.directory!]
-    if (copy.manifest.bytes < REUSED_BYTES_MIN && copy.manifest.entries.length < REUSED_ENTRIES_MIN) return
+    const isRewritten = this.#rewriteCheckOf(unit, copy)
+    if (copy.manifest.bytes < REUSED_BYTES_MIN && copy.manifest.entries.length < REUSED_ENTRIES_MIN) {
+      // The result service seals the unit again, and reports a failure.
+      await sealResults(directory, { isRewritten }).catch(() => {})
+      return
+    }
     const outputs = unit.order.outputs.length > 0 ? Patterns.of(unit.order.outputs) : undefined
     const uploads = unit.order.uploads?.map(({ name }) => `${name}/`)
     // The parents of an upload count too, because one may be a link to a directory of inputs.
@@ -163,7 +169,7 @@ export class UnitFolders {
     const survey = copy.survey(isOutput)
     const baseline = tracked.amendmentsCount === undefined ? undefined : survey.asBaseline()
     // Without a stored list of results, the files that are taken back would look deleted.
-    const results = await sealResults(directory, { baseline, observer: survey }).catch(() => undefined)
+    const results = await sealResults(directory, { baseline, observer: survey, isRewritten }).catch(() => undefined)
     if (!results) return
     const keepsStrays = Boolean(outputs || uploads || results.length > 0)
     // Only a PID namespace ends every process. Without one, a container or a build server may keep the files open.
@@ -172,6 +178,15 @@ export class UnitFolders {
     await this.#spares.put(reuseKey(unit), directory, { ...tracked, isExposed }, (spare) =>
       copy.split(directory.work, spare, survey, { keepsStrays }),
     )
+  }
+
+  /** Returns the names of the files that a running unit has rewritten without changing their size, time or mode. */
+  async findRewritten(unit: Unit, candidates: readonly Found[]): Promise<Set<string>> {
+    const tracked = this.#copies.get(unit)
+    const isRewritten = tracked && this.#rewriteCheckOf(unit, tracked.copy)
+    const names = new Set<string>()
+    for (const found of candidates) if (await isRewritten?.(found)) names.add(found.name)
+    return names
   }
 
   /** Keeps a unit's snapshot open for restoring single files. Throws if it has none. */
@@ -223,6 +238,11 @@ export class UnitFolders {
 
   clearSpares(): Promise<void> {
     return this.#spares.clear()
+  }
+
+  #rewriteCheckOf({ directory }: Unit, copy: WorkingCopy): ((found: Found) => false | Promise<boolean>) | undefined {
+    // A network file system may revise every change time, and the whole folder would be read.
+    return this.#dependencies.isRemote ? undefined : (found) => copy.isRewritten(directory!.work, found)
   }
 
   async #fill(unit: Unit, snapshot: Snapshot, { reuses }: { readonly reuses: boolean }): Promise<void> {

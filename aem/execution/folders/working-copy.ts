@@ -34,7 +34,8 @@ import {
   type Manifest,
 } from '../../data/folders/index.ts'
 import type { UnitUser } from '../isolation/index.ts'
-import { isInCache, type Amendment } from '../results/index.ts'
+import { isInCache, type Amendment, type Found } from '../results/index.ts'
+import { hasContent } from './file-content.ts'
 import { Stamps } from './stamps.ts'
 import { Survey } from './survey.ts'
 
@@ -167,6 +168,17 @@ export class WorkingCopy {
     if (user) lchownSync(path, user.uid, user.gid)
     if (entry.type === 'link') setTime(path, entry)
     this.#stamps.set(at, lstatSync(path))
+  }
+
+  /**
+   * Returns whether a file has other contents although its size, time and mode are as they were. It reads the file only if
+   * its change time is new, which chmod, chown and a hard link also cause.
+   */
+  isRewritten(root: string, { name, stats }: Found): false | Promise<boolean> {
+    const at = this.manifest.positions.get(name) ?? -1
+    const entry = this.manifest.entries[at]
+    if (entry?.type !== 'file' || !this.#stamps.differsOnlyInChangeTime(at, stats)) return false
+    return hasContent(root, entry).then((isSame) => !isSame)
   }
 
   /** Starts the survey that `split` needs. Entries for which `isWanted` is true stay even if they are untouched. */

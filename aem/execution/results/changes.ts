@@ -46,6 +46,8 @@ interface ScanOptions {
   /** The same stamps as the stored baseline has, which then need not be read. */
   readonly baseline?: Baseline | undefined
   readonly observer?: ScanObserver | undefined
+  /** Says whether a file that matches its stamp has other contents. Most files should need no promise. */
+  readonly isRewritten?: ((found: Found) => false | Promise<boolean>) | undefined
 }
 
 /** Stores the changes of a sandbox that holds nothing else. */
@@ -77,7 +79,7 @@ interface Difference {
 /** Returns everything in which a sandbox differs from its baseline. */
 export async function differenceOf(
   { path, work }: Sandbox,
-  { baseline, observer }: ScanOptions = {},
+  { baseline, ...options }: ScanOptions = {},
 ): Promise<Difference> {
   const sealed = async (): Promise<Difference | undefined> => {
     const entries = await readResultsFile(join(path, 'results'))
@@ -88,7 +90,7 @@ export async function differenceOf(
   const known = await sealed()
   if (known) return known
   const unseen = baseline ?? (await loadBaseline(path))
-  const entries = await compare(work, WHOLE, unseen, observer)
+  const entries = await compare(work, WHOLE, unseen, options)
   const removedDirectories = [...unseen].filter(([, stamp]) => isDirectory(stamp)).map(([name]) => name)
   // If the unit was sealed during the walk, its inputs may have been taken away.
   return (await sealed()) ?? { entries, removedDirectories }
@@ -117,7 +119,7 @@ async function compare(
   work: string,
   scope: Scope,
   baseline: Baseline,
-  observer?: ScanObserver,
+  { observer, isRewritten }: Omit<ScanOptions, 'baseline'> = {},
 ): Promise<ResultEntries> {
   const entries = new EntryList()
   const slice = new TimeSlice()
@@ -128,6 +130,10 @@ async function compare(
     observer?.see(found)
     const entry = 'problem' in found ? skipped(name, found.problem) : changeOf(work, found, baseline.get(name))
     if (entry) entries.push(withValidName(entry))
+    else if (!('problem' in found)) {
+      const check = isRewritten?.(found)
+      if (check && (await check)) entries.push(withValidName(rewriteOf(found)))
+    }
     baseline.delete(name)
     if (slice.isOver) await slice.next()
   }
@@ -139,6 +145,11 @@ async function compare(
 
 export function deletionOf(name: string, before: Stamp): ResultEntry {
   return { type: 'deleted', name, base: baseOf(before) }
+}
+
+/** Returns the change of a file that has other contents, but the size, time and mode that it started with. */
+export function rewriteOf({ name, stats: { size: bytes, mode, mtimeMs } }: Found): ResultEntry {
+  return { type: 'file', name, bytes, mode: mode & 0o777, mtimeMs, base: { bytes, mtimeMs } }
 }
 
 export function changeOf(work: string, found: Found, before: Stamp | undefined): ResultEntry | undefined {

@@ -21,6 +21,7 @@ export {
   changeOf,
   changesIn,
   deletionOf,
+  rewriteOf,
   visitAll,
   storeResults,
   withValidName,

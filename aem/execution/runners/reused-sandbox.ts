@@ -49,7 +49,8 @@ export class ReusedSandbox {
       throw new Error('the home directory has files')
     if (warnOfFilesBeside(this.#unit)) throw new Error('there are files beside the sandbox')
     const logBytes = [fstatSync(this.#logs[0]).size, fstatSync(this.#logs[1]).size] as const
-    const { entries, contents } = this.work.read(work, ELEMENT_BYTES_MAX - logBytes[0] - logBytes[1])
+    const rewritten = await this.#folders.findRewritten(this.#unit, work.found)
+    const { entries, contents } = this.work.read(work, ELEMENT_BYTES_MAX - logBytes[0] - logBytes[1], rewritten)
     const written = this.#logs.map((fd, at) => ({ fd, bytes: logBytes[at]! })).filter(({ bytes }) => bytes > 0)
     const data = [...written.map(({ fd, bytes }) => readAt(fd, bytes, 0)), ...contents]
     const reset = async (): Promise<void> => {

@@ -7,6 +7,7 @@ import {
   CLOCK_TICK_MS,
   deletionOf,
   openDirectoryWithin,
+  rewriteOf,
   stampOf,
   withValidName,
   type Found,
@@ -84,9 +85,18 @@ export class ReusedTree {
     return changes
   }
 
-  /** Returns changes as results, and the contents of their files, which may take up to `bytesMax`. */
-  read({ found, inputs }: TreeChanges, bytesMax: number): { entries: ResultEntry[]; contents: Uint8Array[] } {
-    const entries = found.flatMap((one) => changeOf(this.#root, one, this.#inputs.get(one.name)?.stamp) ?? [])
+  /**
+   * Returns changes as results, and the contents of their files, which may take up to `bytesMax`. `rewritten` names the
+   * inputs in which only the contents have changed.
+   */
+  read(
+    { found, inputs }: TreeChanges,
+    bytesMax: number,
+    rewritten?: ReadonlySet<string>,
+  ): { entries: ResultEntry[]; contents: Uint8Array[] } {
+    const entries = found.flatMap((one) =>
+      rewritten?.has(one.name) ? rewriteOf(one) : (changeOf(this.#root, one, this.#inputs.get(one.name)?.stamp) ?? []),
+    )
     if (entries.some((entry) => withValidName(entry) !== entry)) throw new Error('a result has an invalid name')
     for (const name of inputs)
       if (!found.some((one) => one.name === name)) entries.push(deletionOf(name, this.#inputs.get(name)!.stamp))

@@ -146,6 +146,30 @@ test('no later unit sees a write through a hard link', async () => {
   expect(treeOf((await worker.start()).directory.work)).toEqual(treeOf(worker.source))
 })
 
+test.each([
+  { size: 'small', bytes: 0 },
+  { size: 'large', bytes: 5 * 1024 ** 2 },
+])('in a $size folder, a file with only a new change time is a result if its contents differ', async ({ bytes }) => {
+  const worker = new Worker(4)
+  folderWith({ rewritten: 'old', big: Buffer.alloc(bytes) }, worker.source)
+  // A checkout adds half a microsecond to a time.
+  const setTime = (path: string): void => fs.utimesSync(path, 1e9, 1e9 + 5e-7)
+  for (const name of ['rewritten', 'big']) setTime(join(worker.source, name))
+  await worker.send()
+  const unit = await worker.start()
+  for (const [name, content] of Object.entries({ rewritten: 'new', big: Buffer.alloc(bytes) })) {
+    const path = join(unit.directory.work, name)
+    const { ctimeMs } = lstatSync(path)
+    fs.writeFileSync(path, content)
+    do setTime(path)
+    while (lstatSync(path).ctimeMs === ctimeMs)
+  }
+  await worker.end(unit)
+  const { entries } = await differenceOf(unit.directory)
+  expect([...entries]).toMatchObject([{ type: 'file', name: 'rewritten', base: { bytes: 3 } }])
+  expect(readFileSync(join(unit.directory.work, 'rewritten'), 'utf8')).toBe('new')
+})
+
 test('a copy that has waited for an hour is scanned again', async () => {
   const worker = new Worker(4)
   await worker.send()
