@@ -194,7 +194,7 @@ test('the amendments to a baseline do not pile up, and a checkpoint carries them
     expect(fs.existsSync(file) ? readFileSync(file, 'utf8').split('\n').length : 0).toBeLessThanOrEqual(15)
     const moved = { path: folderWith({}), work }
     await withBaselineInside(unit.directory, () => restoreBaseline(moved))
-    expect((await differenceOf(moved)).entries).toEqual([])
+    expect([...(await differenceOf(moved)).entries]).toEqual([])
     await worker.end(unit)
   }
 })
@@ -240,7 +240,7 @@ test('every unit gets its folder, and has the results that two full scans would 
   const rounds = fc.array(fc.tuple(editsArbitrary, fields, editsArbitrary), { minLength: 3, maxLength: 6 })
   const sorted = async (sandbox: Parameters<typeof differenceOf>[0]): Promise<unknown> => {
     const { entries, removedDirectories } = await differenceOf(sandbox)
-    return [entries.map((entry) => JSON.stringify(entry)).sort(), removedDirectories.toSorted()]
+    return [[...entries].map((entry) => JSON.stringify(entry)).sort(), removedDirectories.toSorted()]
   }
   const property = fc.asyncProperty(rounds, async (all) => {
     const [worker, clock] = [new Worker(24), { nowS: 1e9 }]
