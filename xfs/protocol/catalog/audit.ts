@@ -138,7 +138,7 @@ function eventOf(command: CatalogCommand, volume: string): AuditEvent {
   )
   if (command.type === 'put-key' && command.source.type === 'copy') places.push({ path: command.source.key })
   const steps = command.type === 'merge' ? command.changes.filter(({ action }) => action.type !== 'keep') : []
-  places.push(...steps.map(({ place }) => place))
+  places.push(...steps.flatMap(({ from, place }) => (from ? [from, place] : [place])))
   if (typeof fields['key'] === 'string') places.push({ path: fields['key'] })
   const paths = places.map(({ at, path }) => `${name}:${at === undefined ? '' : `#${at}`}/${path.replace(/^\/+/, '')}`)
   const details = DETAILS.flatMap((key) => (fields[key] === undefined ? [] : `${key}=${String(fields[key])}`))

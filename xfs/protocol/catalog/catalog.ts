@@ -589,6 +589,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return describeInode(this.#state, inode, this.tree)
   }
 
+  numberOf(peer: PeerId): number | undefined {
+    return this.#state.peers.find(peer)
+  }
+
   peerOf(store: number): PeerId {
     return this.#state.peers.peerOf(store)
   }

@@ -117,3 +117,4 @@ export {
 } from './mount-sessions.ts'
 export { mountKeyOf, placesOf } from './handlers/index.ts'
 export { hash as objectHashShape } from './rows.ts'
+export type { EntryName } from './entry-names.ts'

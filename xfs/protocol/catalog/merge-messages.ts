@@ -35,6 +35,10 @@ const action = shape.union({
   keep: shape.record({}),
   remove: shape.record({}),
   set: shape.record(metadata),
+  /** Renames the entry `from`, on condition that it has this inode number. It must be the command's only step. */
+  move: shape.record({ inode: number }),
+  /** Like `move`, but makes a hard link. */
+  link: shape.record({ inode: number }),
   /** Replaces the contents of a file. */
   write: shape.record({ ...metadata, ...contents }),
   /** Creates an entry, in place of any that has the name. */
@@ -53,6 +57,7 @@ const step = shape.record({
   place,
   /** The entry that the sender has compared. Without it, the name must be free. */
   seen: shape.optional(shape.record({ inode: number, version: number, changedMs: number })),
+  from: shape.optional(place),
   action,
 })
 export type MergeStep = ShapeOf<typeof step>

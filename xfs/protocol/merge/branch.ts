@@ -1,4 +1,4 @@
-import type { Entry, Inode } from '../catalog/index.ts'
+import { below, type Catalog, type Entry, type EntryName, type Inode } from '../catalog/index.ts'
 
 /** A state of a volume that has diverged from the live one. Its paths are absolute, and contain no links, `.` or `..`. */
 export interface Branch {
@@ -10,10 +10,22 @@ export interface Branch {
    */
   readonly liveVersionMin?: number | undefined
   readonly history?: History
+  /** Without these, a rename counts as a creation and a removal. */
+  readonly trees?: Trees
   /** Lists the paths that differ from the base, each directory before its contents. */
   changedPaths(): Iterable<string>
   /** Describes any path, changed or not. */
   at(path: string): Change
+}
+
+/** The trees that a branch compares. A merge moves entries in both (moves.ts), so they serve for only one. */
+export interface Trees {
+  readonly base: Catalog['tree']
+  readonly now: Catalog['tree']
+  /** Translates an inode number of the base. */
+  liveInode(inode: number): number
+  /** Lists the names to which the branch has renamed an inode, each with its path at that time. */
+  earlierNames(inode: number): readonly (EntryName & { readonly path: string })[]
 }
 
 /** What a branch knows about the states between its base and its present. */
@@ -40,7 +52,12 @@ export interface Change {
 }
 
 /** An entry of a branch. A file that is not empty has contents. */
-export type BranchEntry = Entry & Pick<Inode, 'unix' | 'note'> & { readonly contents?: Contents }
+export type BranchEntry = Entry &
+  Pick<Inode, 'unix' | 'note'> & {
+    readonly contents?: Contents
+    /** Whether the merging member may not read it, and so must get no copy. */
+    readonly isWithheld?: boolean
+  }
 
 /** The bytes of a file, in chunks of `OBJECT_BYTES_MAX`. */
 export interface Contents {
@@ -60,6 +77,11 @@ export interface Tally {
 export function isUnchanged(base: Entry | undefined, entry: Entry | undefined): boolean {
   if (!base || !entry) return base === entry
   return base.type === entry.type && base.inode === entry.inode && base.version === entry.version
+}
+
+export function pathOf(tree: Catalog['tree'], { directory, name }: EntryName): string {
+  const [above] = tree.namesOf(directory)
+  return below(above ? pathOf(tree, above) : '/', name)
 }
 
 /** Splits a path other than the root into its directory and its name. */

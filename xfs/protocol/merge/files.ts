@@ -59,6 +59,12 @@ export class Files {
     })
   }
 
+  /** Reports whether a live file or link is one that the branch has had at its path, and so may be replaced. */
+  async isKnown(branchPath: string, path: string, live: Entry): Promise<boolean> {
+    const compared = { ...this.#branch.at(branchPath), suffix: '', path, live }
+    return isUnchanged(await this.#commonBase(branchPath, compared), live)
+  }
+
   /** Reports an edit that has brought back a file, unless the live removal may be the branch's own. */
   #noteRestored({ path, members: [{ base, now }] }: FileSet): void {
     if (base && now && !this.#branch.history?.wasRemoved(path)) this.#tally.undone({ path, removedBy: 'live' })

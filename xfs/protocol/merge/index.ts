@@ -1,7 +1,18 @@
-export type { Branch, BranchEntry, Change, Contents, History, UndoneRemoval } from './branch.ts'
+export {
+  pathOf,
+  splitPath,
+  type Branch,
+  type BranchEntry,
+  type Change,
+  type Contents,
+  type History,
+  type Trees,
+  type UndoneRemoval,
+} from './branch.ts'
 export { branchEntry, branchOf, type CatalogBranch, type FileState } from './catalog-branch.ts'
 export { conflictName } from './conflict-names.ts'
 export { mergeBranch, type MergeReport } from './merge.ts'
 export type { MergeTarget } from './live-volume.ts'
+export { asPrivate } from './metadata.ts'
 export { mergeRecordsShape, type MergeRecords } from './merge-records.ts'
 export { SetAsideMerges } from './set-aside-merges.ts'

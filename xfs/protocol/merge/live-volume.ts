@@ -1,6 +1,6 @@
 import { equals } from 'uint8arrays/equals'
 import { asRoostError, RoostError, type AbortSignalLike } from '../../../overlay/index.ts'
-import type { Entry, EntryAccess, MergeAction } from '../catalog/index.ts'
+import { posixError, type Entry, type EntryAccess, type MergeAction, type Place } from '../catalog/index.ts'
 import { abandon, type FileReader, type FileWriter, type VolumeSession } from '../data/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { BranchEntry } from './branch.ts'
@@ -23,6 +23,7 @@ export interface LiveDirectory {
 export interface PlannedStep {
   readonly path: string
   readonly live: Entry | undefined
+  readonly from?: Place
   readonly action: MergeAction
 }
 
@@ -39,13 +40,22 @@ export class LiveVolume {
   }
 
   /** Returns the entry at a path, without following a final link. */
-  async look(path: string): Promise<Entry | undefined> {
+  look(path: string): Promise<Entry | undefined> {
+    return this.#look({ path }, ['ENOENT'])
+  }
+
+  /** Like `look`, for a place whose directory may be gone or closed. */
+  lookAt(place: Place): Promise<Entry | undefined> {
+    return this.#look(place, ['ENOENT', 'ESTALE', 'ENOTDIR', 'ELOOP', 'EACCES'])
+  }
+
+  async #look(place: Place, absent: readonly string[]): Promise<Entry | undefined> {
     const { volume, signal } = this.#target
     if (signal.aborted) throw new RoostError('CANCELLED', 'the merge was cancelled')
     try {
-      return (await volume.query('entry', { type: 'look', place: { path }, isLink: true })).entry
+      return (await volume.query('entry', { type: 'look', place, isLink: true })).entry
     } catch (thrown) {
-      if (asRoostError(thrown).code === 'ENOENT') return undefined
+      if (absent.includes(asRoostError(thrown).code)) return undefined
       throw thrown
     }
   }
@@ -68,6 +78,7 @@ export class LiveVolume {
 
   /** Uploads what is needed to create a branch's entry, and returns the action that does so. */
   async creation(path: string, now: BranchEntry, access: EntryAccess = now): Promise<ActionOf<'create'>> {
+    if (now.isWithheld) throw posixError('EACCES', path, 'it would be a copy of something that you may not read')
     const { type: kind, target, unix, attributes, modifiedMs } = now
     return {
       type: 'create',
@@ -91,8 +102,9 @@ export class LiveVolume {
 
   /** Applies steps within one directory, either all or none. */
   async commit(directory: LiveDirectory, steps: readonly PlannedStep[]): Promise<void> {
-    const changes = steps.map(({ path, live, action }) => ({
+    const changes = steps.map(({ path, live, from, action }) => ({
       place: { path },
+      ...(from && { from }),
       action,
       ...(live && { seen: { inode: live.inode, version: live.version, changedMs: live.changedMs } }),
     }))

@@ -3,15 +3,17 @@
  * diverged. Like Coda's reintegration (Kistler and Satyanarayanan, 1992), it applies what only the branch has changed.
  * Unlike it, it compares states instead of replaying a log, and never stops at a conflict: the live file keeps its name,
  * and the branch's is saved beside it. Each step is one conditional command, so a merge never overwrites a concurrent
- * writer, and can be interrupted and repeated. A rename counts as a creation and a removal.
+ * writer, and can be interrupted and repeated. Renames come first (moves.ts).
  */
 
 import { asRoostError, type RoostError } from '../../../overlay/index.ts'
-import type { Branch, Tally, UndoneRemoval } from './branch.ts'
+import { splitPath, type Branch, type Change, type Tally, type UndoneRemoval } from './branch.ts'
 import { Directories } from './directories.ts'
 import { fileSetOf, isSharedMemory, type FileSet } from './file-sets.ts'
 import { Files } from './files.ts'
 import { LiveVolume, type MergeTarget } from './live-volume.ts'
+import { asPrivate } from './metadata.ts'
+import { Moves } from './moves.ts'
 
 /** The errors that concern one path. Any other ends the merge. */
 const REFUSALS = /^(E[A-Z]+|OBJECT_\w+|STORES_UNREACHABLE|QUOTA_EXCEEDED|DENIED|FILE_ARCHIVED)$/
@@ -42,13 +44,15 @@ class Merge implements Tally {
   readonly #refusedInodes = new Map<number, RoostError>()
   /** The databases that one of their files has already brought up. */
   readonly #databases = new Set<string>()
+  /** The new paths of the entries that could not be moved. */
+  readonly #copied = new Set<string>()
   #mergedCount = 0
 
   constructor(branch: Branch, target: MergeTarget) {
-    this.#branch = branch
+    this.#branch = { ...branch, at: (path) => this.#guarded(path, branch.at(path)) }
     this.#live = new LiveVolume(target)
-    this.#directories = new Directories(branch, this.#live, this)
-    this.#files = new Files(branch, this.#live, this.#directories, this)
+    this.#directories = new Directories(this.#branch, this.#live, this)
+    this.#files = new Files(this.#branch, this.#live, this.#directories, this)
   }
 
   merged(count = 1): void {
@@ -64,11 +68,14 @@ class Merge implements Tally {
   }
 
   async run(): Promise<MergeReport> {
-    // Removals come last, so that a renamed file has its new name before it loses the old one.
+    const parts = { branch: this.#branch, live: this.#live, directories: this.#directories, files: this.#files }
+    const moves = this.#branch.trees && new Moves({ ...parts, tally: this }, this.#branch.trees)
+    for await (const path of moves?.run() ?? []) this.#copied.add(path)
+    // Removals come last, so that a copied file has its new name before it loses the old one.
     const [removed, emptied]: [string[], string[]] = [[], []]
     for (const path of this.#branch.changedPaths()) {
       const { base, now } = this.#branch.at(path)
-      if (now?.type === 'directory') await this.#try(path, () => this.#directories.merge(path))
+      if (now?.type === 'directory') await this.#mergeDirectory(path, now.inode)
       else if (base?.type === 'directory') emptied.push(path)
       else if (!now) removed.push(path)
       else if (!isSharedMemory(this.#branch, path)) await this.#mergeFile(path)
@@ -76,9 +83,25 @@ class Merge implements Tally {
     for (const path of removed) await this.#mergeFile(path)
     for (const path of emptied.toReversed())
       if (this.#branch.at(path).now) await this.#mergeFile(path)
-      else await this.#try(path, () => this.#directories.remove(path))
+      else if (!this.#refusedInodes.has(this.#branch.at(path).base?.inode ?? 0))
+        await this.#try(path, () => this.#directories.remove(path))
+    await moves?.noteRemains()
     const conflicts = Array.from(this.#conflicts, ([savedAs, path]) => ({ path, savedAs }))
     return { mergedCount: this.#mergedCount, conflicts, undoneRemovals: this.#undoneRemovals, refused: this.#refused }
+  }
+
+  /** Makes a copy private, because the live side may have closed the original. */
+  #guarded(path: string, change: Change): Change {
+    const { base, now } = change
+    if (!now || this.#copied.size === 0 || base?.inode === now.inode) return change
+    for (let above = path; above !== '/'; [above] = splitPath(above))
+      if (this.#copied.has(above)) return { base, now: asPrivate(now) }
+    return change
+  }
+
+  async #mergeDirectory(path: string, inode: number): Promise<void> {
+    const refusal = await this.#try(path, () => this.#directories.merge(path))
+    if (refusal) this.#refusedInodes.set(inode, refusal)
   }
 
   async #mergeFile(path: string): Promise<void> {

@@ -59,6 +59,12 @@ export function privateAccess({ mode, owner }: EntryAccess): EntryAccess {
   return { mode: mode & 0o700, owner }
 }
 
+/** Closes an entry to all but its owner. The mode of a link means nothing. */
+export function asPrivate<One extends Entry>(entry: One): One {
+  const closed = { group: undefined, members: undefined, defaults: undefined, ...privateAccess(entry) }
+  return entry.type === 'link' ? entry : { ...entry, ...closed }
+}
+
 /** Reports whether a live directory might show its contents to a member from whom the branch's directory hid them. */
 export function exposes(live: EntryAccess, now: EntryAccess): boolean {
   const isPublic = (now.mode & 0o005) === 0o005 && !now.group && isSameRights(now.members, {})

@@ -215,7 +215,16 @@ export class SetAsideMerges {
     })
     // Merging a path again would undo what people have done to it since.
     const rest = before && { ...whole, changedPaths: () => before.refused.map(({ path }) => path) }
-    const report = await mergeBranch(rest ?? whole, { volume, reader, writer, signal })
+    const trees = base?.volume && {
+      base: base.tree,
+      now: branch.tree,
+      liveInode: (inode: number) => inode,
+      earlierNames: () => [],
+    }
+    const report = await mergeBranch(
+      { ...(rest ?? whole), ...(trees && { trees }) },
+      { volume, reader, writer, signal },
+    )
     // Other machines with the same changes would repeat them, and undo what people have done since.
     if (report.refused.length === 0 && ((await volume.info()).format ?? 0) >= MERGE_FORMAT)
       await volume.execute('done', { type: 'end-merge', source: id, lastIndex, lastTerm })

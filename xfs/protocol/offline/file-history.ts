@@ -1,6 +1,6 @@
 import { RoostError } from '../../../overlay/index.ts'
-import { below, placesOf, ROOT, type Catalog, type CatalogCommand, type Entry, type Place } from '../catalog/index.ts'
-import type { FileState } from '../merge/index.ts'
+import { placesOf, ROOT, type Catalog, type CatalogCommand, type Entry, type Place } from '../catalog/index.ts'
+import { pathOf, type FileState, type Trees } from '../merge/index.ts'
 
 /**
  * The grid may already have one of a branch's own states: from a command whose reply was lost, or from a merge that was
@@ -10,6 +10,8 @@ import type { FileState } from '../merge/index.ts'
 
 /** Later states are not remembered. An interrupted merge can then cause a conflict copy. */
 const STATES_COUNT_MAX = 200_000
+
+type EarlierName = ReturnType<Trees['earlierNames']>[number] & { readonly changesCount: number }
 
 interface PathHistory {
   /** The files and links that the path has held, by `keyOf`. */
@@ -23,6 +25,8 @@ interface PathHistory {
 export class FileHistory {
   readonly #tip: Catalog
   readonly #paths = new Map<string, PathHistory>()
+  /** The names to which each inode has been renamed, by path. */
+  readonly #names = new Map<number, Map<string, EarlierName>>()
   #statesCount = 0
 
   constructor(tip: Catalog) {
@@ -34,7 +38,14 @@ export class FileHistory {
     const changes: readonly Readonly<Record<string, unknown>>[] = 'changes' in command ? command.changes : [command]
     const inodes = new Map(changes.flatMap(placesOf).flatMap((place) => this.#resolve(place)))
     for (const [path, inode] of inodes) this.#add(path, inode, changesCount)
+    const targets = changes.flatMap((change) => (change['type'] === 'rename' ? placesOf({ to: change['to'] }) : []))
+    for (const [, inode] of targets.flatMap((place) => this.#resolve(place)))
+      if (inode) this.#addNames(inode, changesCount)
     return [...inodes.keys()]
+  }
+
+  namesGivenAfter(changesCount: number, inode: number): EarlierName[] {
+    return [...(this.#names.get(inode)?.values() ?? [])].filter((one) => one.changesCount > changesCount)
   }
 
   /** Returns the states of a path that have the owner, time and size of a live entry. */
@@ -53,6 +64,16 @@ export class FileHistory {
 
   pathsChangedAfter(changesCount: number): string[] {
     return [...this.#paths].flatMap(([path, history]) => (history.changesCount > changesCount ? path : []))
+  }
+
+  #addNames(inode: number, changesCount: number): void {
+    if (this.#statesCount >= STATES_COUNT_MAX) return
+    const { tree } = this.#tip
+    const names = this.#names.get(inode) ?? new Map<string, EarlierName>()
+    this.#names.set(inode, names)
+    this.#statesCount++
+    for (const name of tree.namesOf(inode))
+      names.set(pathOf(tree, name), { ...name, path: pathOf(tree, name), changesCount })
   }
 
   #add(path: string, inode: number | undefined, changesCount: number): void {
@@ -82,17 +103,12 @@ export class FileHistory {
     try {
       const { directory, name, inode } = tree.find(place, volume?.owner ?? 0, { isLink: true })
       const names = name === undefined ? tree.namesOf(inode ?? ROOT) : [{ directory, name }]
-      return names.map((one) => [below(this.#pathOf(one.directory), one.name), inode])
+      return names.map((one) => [pathOf(tree, one), inode])
     } catch (thrown) {
       // The command has failed, or has removed the directory too.
       if (thrown instanceof RoostError) return []
       throw thrown
     }
-  }
-
-  #pathOf(directory: number): string {
-    const [entry] = this.#tip.tree.namesOf(directory)
-    return entry ? below(this.#pathOf(entry.directory), entry.name) : '/'
   }
 }
 

@@ -147,8 +147,9 @@ export class OfflineBranch {
     return live.inode === base?.inode || (this.#unconfirmedPaths.has(path) && this.#unconfirmed.has(live.inode))
   }
 
-  copyTip(): Catalog {
-    return restore(this.#host, this.tip.snapshot())
+  /** Copies the tip, or an earlier copy of it. */
+  copyTip(tip = this.tip): Catalog {
+    return restore(this.#host, tip.snapshot())
   }
 
   read(query: CatalogQuery): CatalogReply {

@@ -15,14 +15,17 @@ import {
   branchEntry,
   branchOf,
   mergeBranch,
+  splitPath,
   type Branch,
   type BranchEntry,
   type CatalogBranch,
   type MergeReport,
+  type Trees,
 } from '../merge/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { Alias, BranchStorage, Conflict, Identity, RefusedPart } from './branch-storage.ts'
 import type { OfflineBranch } from './offline-branch.ts'
+import { mayCopy, withReadRights } from './read-rights.ts'
 
 /** A path that is refused for one of these reasons is tried again later, and the branch stays. */
 const PASSING: ReadonlySet<string> = new Set(['STORES_UNREACHABLE', 'ESTALE', 'EAGAIN'])
@@ -58,6 +61,8 @@ export class Reintegration {
   readonly #volume: () => Volume
   /** The live files that have taken over the branch's paths. */
   readonly #byPath = new Map<string, Alias>()
+  /** The same by the branch's inodes, for files that are renamed later. */
+  readonly #byShown = new Map<number, Alias>()
   /** The live files that mounts may take for the branch's inodes. */
   readonly #byInode = new Map<number, Alias>()
   #last: Pass | undefined
@@ -84,23 +89,27 @@ export class Reintegration {
     if (!isRemoved) await this.#trace(volume)
     if (isMerged) return
     const read: CatalogBranch['read'] = (object) => this.#read(volume, object)
-    const branch = this.#inLiveNumbers(
-      branchOf({
-        // If the volume is gone, so is all that earlier passes have merged.
-        base: (!isRemoved && this.#last?.tip) || this.#source.copyBase(),
-        branch: tip,
-        machine: nodeName(host, host.self),
-        read,
-      }),
-    )
+    // If the volume is gone, so is all that earlier passes have merged.
+    const base = !isRemoved && this.#last ? this.#source.copyTip(this.#last.tip) : this.#source.copyBase()
+    const states = { base, branch: tip, machine: nodeName(host, host.self), read }
+    const branch = this.#inLiveNumbers(withReadRights(branchOf(states), states, writer))
+    const trees: Trees = {
+      base: base.tree,
+      now: tip.tree,
+      liveInode: (inode) => this.#byShown.get(inode)?.actual.inode ?? inode,
+      earlierNames: (inode) => this.#source.history.namesGivenAfter(this.#last?.changesCount ?? 0, inode),
+    }
     const report = isRemoved
       ? refuseAll(branch, new RoostError('VOLUME_NOT_FOUND', `volume ${name} was removed`))
-      : await mergeBranch(this.#withHistory(branch, read), {
-          volume,
-          reader,
-          writer: fileWriter,
-          signal: new Abort(),
-        }).catch((thrown: unknown) => {
+      : await mergeBranch(
+          { ...this.#withHistory(branch, states, writer), trees },
+          {
+            volume,
+            reader,
+            writer: fileWriter,
+            signal: new Abort(),
+          },
+        ).catch((thrown: unknown) => {
           if (!SHUT_OUT.has(asRoostError(thrown).code)) throw thrown
           return refuseAll(branch, asRoostError(thrown))
         })
@@ -131,9 +140,9 @@ export class Reintegration {
   }
 
   /** Adds the branch's history, and the paths that it has filled and emptied again, which the grid may still have. */
-  #withHistory(branch: Branch, read: CatalogBranch['read']): Branch {
+  #withHistory(branch: Branch, states: CatalogBranch, writer: PeerId): Branch {
     const { history, tip } = this.#source
-    const source = { branch: tip, read }
+    const source = { branch: tip, read: states.read }
     const isEmpty = (path: string): boolean => Object.values(branch.at(path)).every((entry) => !entry)
     const emptied = history.pathsChangedAfter(this.#last?.changesCount ?? 0).filter(isEmpty)
     return {
@@ -144,7 +153,8 @@ export class Reintegration {
         precedesBase: (path, live) => !this.#last && this.#source.precedesBase(path, branch.at(path).base, live),
         lastAt(path) {
           const state = history.lastAt(path)
-          return state && branchEntry(source, state, path)
+          const entry = state && branchEntry(source, state, path)
+          return entry && mayCopy(states, { entry, row: state.row }, writer) ? entry : undefined
         },
         wasRemoved: (path) => history.wasRemoved(path),
       },
@@ -152,10 +162,13 @@ export class Reintegration {
   }
 
   #inLiveNumbers(branch: Branch): Branch {
-    const moves = new Map(this.#byPath)
+    const [byPath, byShown] = [new Map(this.#byPath), new Map(this.#byShown)]
     const renumbered = <One extends Entry>(path: string, entry: One | undefined): One | undefined => {
-      const move = moves.get(path)
-      if (!entry || move?.shown.inode !== entry.inode) return entry
+      if (!entry) return entry
+      const [here, latest] = [byPath.get(path), byShown.get(entry.inode)]
+      // The hard links of a new file become separate live files.
+      const move = here?.shown.inode === entry.inode && here.actual.inode !== latest?.actual.inode ? here : latest
+      if (!move) return entry
       const { version } = entry.version === move.shown.version ? move.actual : entry
       return { ...entry, inode: move.actual.inode, version }
     }
@@ -182,7 +195,10 @@ export class Reintegration {
       if (!live || !isSameFile(now, live)) continue
       const { inode } = tip.tree.findExisting({ path }, tip.volume?.owner ?? 0, { isLink: true })
       const move = { shown: identityOf({ ...tip.tree.inode(inode), inode }), actual: identityOf(live) }
-      if (!copies.has(path)) this.#byPath.set(path, move)
+      if (!copies.has(path)) {
+        this.#byPath.set(path, move)
+        this.#byShown.set(inode, move)
+      }
       // Two live files must never be shown as one.
       const isOwnNumber = inode === live.inode || inode >= this.#source.header.firstInode
       if (isOwnNumber || !(await this.#stat(volume, { at: inode, path: '' }))) this.#byInode.set(inode, move)
@@ -208,8 +224,9 @@ export class Reintegration {
     const others: string[] = []
     for (const { path, reason } of refused) {
       const { base, now } = branch.at(path)
-      if (!base && !now) continue
-      if (now?.type === 'file')
+      // Even the names in a closed directory are secret.
+      if ((!base && !now) || (now?.isWithheld && branch.at(splitPath(path)[0]).now?.isWithheld)) continue
+      if (now?.type === 'file' && !now.isWithheld)
         await storage.recover({ volume, path, reason, id: idOf(`${now.version} ${path}`), parts: partsOf(now) })
       else others.push(`${now ? now.type : 'removal of'} ${path}${now?.target ? ` -> ${now.target}` : ''}: ${reason}\n`)
     }

@@ -93,6 +93,20 @@ test("after its owner has rebuilt a volume, another member's machine merges its 
   expect([merges.notes(), groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)]).toEqual([[], false])
 })
 
+test('a rename does not undo a chmod in the rebuilt volume', async () => {
+  const { sim, ids, as, plan, order, startMerges } = await cutOffOwner()
+  const [owner, away] = ids
+  await as(away, (user) => user.run({ type: 'rename', from: { path: '/before' }, to: { path: '/after' } }))
+  const ownerRebuilds = (await plan()).map((rebuild) => ({ ...rebuild, owner }))
+  await order([owner], { ownerRebuilds })
+  await as(owner, (user) => user.run({ type: 'set', place: { path: '/before' }, mode: 0o600 }))
+  sim.network.heal()
+  await order(ids, { ownerRebuilds })
+  startMerges(away)
+  await sim.run(SETTLE_MS)
+  expect(await as(owner, (user) => user.look('/after'))).toMatchObject({ mode: 0o600 })
+})
+
 test('a second machine does not repeat the changes that the first has merged', async () => {
   const { sim, ids, as, plan, order, groupsAt, startMerges } = await cutOffOwner()
   const [owner, first, second] = ids

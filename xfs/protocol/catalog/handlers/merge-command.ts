@@ -7,15 +7,16 @@ import { posixError } from '../posix.ts'
 import type { Inode } from '../rows.ts'
 import type { ResolvedPath } from '../tree.ts'
 import { requireChangeable, requireStaged, setContents } from './content-commands.ts'
+import { requireReachable } from './inode-access.ts'
 import { isSpecialKind } from './mount-commands.ts'
 import type { CatalogState, CommandOf } from './state.ts'
-import { createInode, requireRemovable, unlink } from './tree-commands.ts'
+import { createInode, linkEntry, renameEntry, requireRemovable, unlink } from './tree-commands.ts'
 
 type ActionOf<Type extends MergeAction['type']> = Extract<MergeAction, { readonly type: Type }>
 
 interface Step {
   readonly at: ResolvedPath
-  readonly action: MergeAction
+  readonly action: Exclude<MergeAction, ActionOf<'move' | 'link'>>
 }
 
 export function beginMerge(
@@ -31,16 +32,40 @@ export function beginMerge(
 /** Applies the steps of a merge. It checks all of them before it changes anything. */
 export function mergeEntries(
   state: CatalogState,
-  { directory, changes, atMs }: CommandOf<'merge'>,
+  command: CommandOf<'merge'>,
   by: number,
   index: number,
 ): CatalogReply {
+  const { directory, changes, atMs } = command
+  const [first] = changes
+  if (first?.from && changes.length === 1) return moveEntry(state, command, first, by)
   // A branch may have filled a directory before it made it read-only.
   state.tree.withOwnerOverride(() => {
-    const steps = changes.map((step) => ({ at: findSeen(state, step, directory, by), action: step.action }))
+    const steps = changes.map((step): Step => {
+      const { action, from, place } = step
+      if (from || action.type === 'move' || action.type === 'link') throw posixError('EINVAL', place.path)
+      return { at: findSeen(state, step, directory, by), action }
+    })
     for (const step of steps) requirePossible(state, step, by)
     requirePossibleTogether(state, steps, by)
     for (const step of steps) applyStep(state, step, { by, atMs, version: state.nextSerial(index) })
+  })
+  return { type: 'done' }
+}
+
+function moveEntry(state: CatalogState, command: CommandOf<'merge'>, step: MergeStep, by: number): CatalogReply {
+  const { tree, locks } = state
+  const { from, place: to, action } = step
+  if (!from || (action.type !== 'move' && action.type !== 'link')) throw posixError('EINVAL', to.path)
+  tree.withOwnerOverride(() => {
+    const at = findSeen(state, step, command.directory, by)
+    requireReachable({ state, tree, by }, from)
+    const source = tree.findExisting(from, by, { isLink: true })
+    if (source.inode !== action.inode) throw posixError('ESTALE', source.path)
+    if (at.inode !== undefined && !locks.held(at.inode, state.atMs).next().done) throw posixError('EAGAIN', at.path)
+    const fields = { by: command.by, atMs: command.atMs, from, to }
+    if (action.type === 'link') linkEntry(state, { type: 'link', ...fields }, by)
+    else renameEntry(state, { type: 'rename', ...fields }, by, state.atMs)
   })
   return { type: 'done' }
 }

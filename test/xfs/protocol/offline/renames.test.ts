@@ -1,0 +1,172 @@
+// @module-tag slow
+import { afterEach, expect, test, vi } from 'vitest'
+import { VOLUME } from '../../../../sim/files/index.ts'
+import { User } from '../merge/diverged-volume.ts'
+import { OfflineGrid } from './offline-grid.ts'
+
+type Edit = (user: User) => Promise<unknown>
+
+const chmod = (user: User, path: string, mode: number) => user.run({ type: 'set', place: { path }, mode })
+
+/** Takes each rename as `FROM TO`, below `/d`. */
+async function move(user: User, ...renames: string[]): Promise<void> {
+  for (const [from, to] of renames.map((one) => one.split(' ')))
+    await user.run({ type: 'rename', from: { path: `/d/${from}` }, to: { path: `/d/${to}` } })
+}
+
+/** Member 2 fills `/d`. Member 1 then works offline, while member 2 goes on. */
+async function diverge(away: Edit, live?: Edit) {
+  const offline = await OfflineGrid.start(1, { quotaBytes: 30 })
+  const as = <Result>(number: number, act: (user: User) => Promise<Result>) =>
+    offline.run(() => act(new User(offline.at(number))))
+  await as(2, async (user) => {
+    await user.put({ '/d/a/': '', '/d/b/': '', '/d/a/open': 'open', '/d/b/x': 'x', '/d/f': 'f', '/d/g': 'g' }, 0o666)
+    await user.put({ '/d/a/secret': 'a private text' }, 0o600)
+    await user.run({ type: 'link', from: { path: '/d/a/open' }, to: { path: '/d/a/twin' } })
+  })
+  await offline.isolate(1)
+  await as(1, away)
+  await offline.simulation.run(15_000)
+  if (live) await as(2, live)
+  return { offline, as }
+}
+
+/** Describes all entries below a directory, and the inodes of those that member 2 has made. */
+async function describeTree(user: User, directory = '/d'): Promise<Record<string, unknown>> {
+  const { names } = await user.daemon.volume.query('names', { type: 'names', place: { path: directory }, after: '' })
+  const tree: Record<string, unknown> = {}
+  for (const path of names.map((name) => `${directory}/${name}`)) {
+    const { type, owner, mode, inode, linksCount, sizeBytes } = await user.look(path)
+    tree[path] = { owner, mode, linksCount, sizeBytes, ...(!path.endsWith('new') && { inode }) }
+    if (type === 'directory') Object.assign(tree, await describeTree(user, path))
+  }
+  return tree
+}
+
+/** Runs `act` when the offline machine's `count`th merge command has been applied. */
+function afterCommit(offline: OfflineGrid, count: number, act: () => Promise<unknown>): void {
+  const live = offline.at(1).volumes.of(VOLUME)
+  const execute = live.execute.bind(live)
+  vi.spyOn(live, 'execute').mockImplementation(async (type, command, signal) => {
+    const reply = await execute(type, command, signal)
+    if (command.type === 'merge' && --count === 0) await act()
+    return reply
+  })
+}
+
+afterEach(() => void vi.restoreAllMocks())
+
+const RENAMES: Record<string, Edit> = {
+  'a directory': (user) => move(user, 'a c'),
+  'a file over another': (user) => move(user, 'a/secret f'),
+  'a swap': (user) => move(user, 'a t', 'b a', 't b', 'f t', 'g f', 't g'),
+  'a directory into its child': (user) => move(user, 'b a/b', 'a/b t', 'a t/a', 't a'),
+  'a new hard link': (user) => user.run({ type: 'link', from: { path: '/d/a/secret' }, to: { path: '/d/l' } }),
+  async 'a directory over a removed one'(user) {
+    await user.remove('/d/b/x', '/d/b/')
+    await move(user, 'a b')
+  },
+  async 'an edited directory into a new one'(user) {
+    await user.put({ '/d/a/open': 'edited', '/d/new/': '' })
+    await move(user, 'a new/a', 'new/a/secret z')
+  },
+}
+
+test.for(Object.keys(RENAMES))('renaming %s keeps the inodes, wherever the merge is interrupted', async (name) => {
+  for (let count = 1, isInterrupted = true; isInterrupted; count++) {
+    const { offline, as } = await diverge(RENAMES[name]!)
+    const expected = await as(1, describeTree)
+    isInterrupted = false
+    afterCommit(offline, count, async () => {
+      isInterrupted = true
+      throw new Error('interrupted')
+    })
+    await offline.heal()
+    expect(await as(0, describeTree), `step ${count}`).toEqual(expected)
+    expect([offline.at(1).offline.report(), offline.diskOf(1).recovered.size]).toEqual([[], 0])
+  }
+})
+
+test.for([
+  ['c e', true],
+  ['c a', true],
+  ['c e', false],
+  ['new c/new', false],
+] as const)('the rename %s during a merge is replayed too (interrupted: %s)', async ([rename, isInterrupted]) => {
+  const { offline, as } = await diverge(async (user) => {
+    await move(user, 'a c')
+    await user.put({ '/d/new': 'new', '/d/c/open': 'edit' })
+  })
+  let expected: unknown
+  afterCommit(offline, 1, async () => {
+    const user = new User(offline.at(1))
+    await move(user, rename)
+    expected = await describeTree(user)
+    if (isInterrupted) throw new Error('interrupted')
+  })
+  await offline.heal()
+  expect(await as(0, describeTree)).toEqual(expected)
+  expect(offline.at(1).offline.report()).toEqual([])
+})
+
+test("a rename keeps the other side's chmod and edit", async () => {
+  const { offline, as } = await diverge(
+    (user) => move(user, 'a c', 'f h'),
+    (user) => chmod(user, '/d/a/open', 0o600).then(() => user.put({ '/d/f': 'live' })),
+  )
+  await offline.heal()
+  expect(await as(0, describeTree)).toMatchObject({ '/d/c/open': { mode: 0o600 }, '/d/h': { sizeBytes: 4 } })
+})
+
+test('a rename to a name that the other side has taken goes to a conflict name', async () => {
+  const { offline, as } = await diverge(
+    (user) => move(user, 'a c').then(() => user.put({ '/d/c/open': 'edit' })),
+    (user) => user.put({ '/d/c': 'live' }),
+  )
+  await offline.heal()
+  const savedAs = `/d/c.conflict-${offline.idOf(1)}`
+  expect(await as(2, (user) => user.tree('/d'))).toMatchObject({ '/d/c': 'live', [`${savedAs}/twin`]: 'edit' })
+  expect(offline.at(1).offline.report()).toMatchObject([{ conflicts: [{ path: '/d/c', savedAs }] }])
+})
+
+test('a rename that the member may no longer make leaves the entry where it is', async () => {
+  const { offline, as } = await diverge(
+    (user) => move(user, 'a/open moved'),
+    (user) => chmod(user, '/d/a', 0o755),
+  )
+  await offline.heal()
+  expect(await as(0, describeTree)).not.toHaveProperty(['/d/moved'])
+  expect(offline.at(1).offline.report()).toMatchObject([{ conflicts: [{ path: '/d/moved', savedAs: '/d/a/open' }] }])
+})
+
+test('a save that keeps a backup still conflicts with an edit', async () => {
+  const { offline, as } = await diverge(
+    (user) => move(user, 'f f~').then(() => user.put({ '/d/f': 'me' })),
+    (user) => user.put({ '/d/f': 'you' }),
+  )
+  await offline.heal()
+  const files = { '/d/f': 'you', '/d/f~': 'f', [`/d/f.conflict-${offline.idOf(1)}`]: 'me' }
+  expect(await as(1, (user) => user.remove('/d/a/secret').then(() => user.tree('/d')))).toMatchObject(files)
+})
+
+test('a private file that was renamed and then removed does not become a conflict copy', async () => {
+  const { offline, as } = await diverge(
+    (user) => move(user, 'a/secret f').then(() => user.remove('/d/f')),
+    (user) => user.put({ '/d/f': 'live' }),
+  )
+  await offline.heal()
+  expect(Object.values(await as(0, (user) => user.tree('/d')))).not.toContain('a private text')
+})
+
+test('if both sides rename a directory, the member gets a private copy of only what it could read', async () => {
+  const { offline, as } = await diverge(
+    (user) => move(user, 'a c'),
+    (user) => move(user, 'a e'),
+  )
+  await offline.heal()
+  const tree = await as(0, describeTree)
+  expect(tree).toMatchObject({ '/d/c/open': { mode: 0o600 }, '/d/e/secret': { owner: offline.idOf(2) } })
+  expect(tree).not.toHaveProperty(['/d/c/secret'])
+  const recovered = Array.from(offline.diskOf(1).recovered.values(), (chunks) => Buffer.concat(chunks).toString())
+  expect(recovered).toEqual([expect.stringMatching(/^file \/d\/c\/secret: /)])
+})
