@@ -162,7 +162,7 @@ export class Moves {
   }
 
   /** Reports whether moving a file would hide a conflict, or pair a database with a log from the other side. */
-  async #isContested({ inode, from, to, type }: Move, source: Entry, parent: LiveDirectory): Promise<boolean> {
+  async #isContested({ from, to, type }: Move, source: Entry, parent: LiveDirectory): Promise<boolean> {
     const { branch, live } = this.#dependencies
     const { base, now } = this.#trees
     if (source.type !== 'file') return false

@@ -17,6 +17,7 @@ import {
   requireSigned,
   ROOT,
   type Entry,
+  type EntryName,
   type MountChange,
   type CatalogCommand,
   type CatalogQuery,
@@ -73,6 +74,8 @@ export class OfflineBranch {
   readonly #mounts = new Set<string>()
   /** The inodes of changes that were acknowledged because the base has them, although they may never be committed. */
   readonly #unconfirmed = new Set<number>()
+  /** The old names of the unconfirmed inodes that have only been renamed. */
+  readonly #unconfirmedMoves = new Map<number, EntryName>()
   readonly #unconfirmedPaths = new Set<string>()
   readonly #capabilities = new BoundedMap<string, Capability>(CAPABILITIES_COUNT_MAX)
   readonly #isQuorumAuto: boolean
@@ -133,11 +136,16 @@ export class OfflineBranch {
     return this.#isStored
   }
 
-  /** Returns the base for a merge. It lacks the unconfirmed files, so that they count as new. */
+  /** Returns the base for a merge. It lacks the unconfirmed files, so that they count as new or as renamed. */
   copyBase(): Catalog {
     const base = restore(this.#host, this.#base)
     const names = [...this.#unconfirmed].flatMap((inode) => base.tree.namesOf(inode))
     for (const { directory, name } of names) base.tree.detach(directory, name, 0)
+    for (const [inode, { directory, name }] of this.#unconfirmedMoves) {
+      const hasRoom = base.tree.has(directory) && base.tree.entry(directory, name) === undefined
+      if (hasRoom && base.tree.has(inode) && !base.tree.isWithin(directory, inode))
+        base.tree.attach(directory, name, inode, 0)
+    }
     return base
   }
 
@@ -234,9 +242,21 @@ export class OfflineBranch {
     const key = mountKeyOf({ by, mount }, this.#host.runtime.self)
     const session = this.tip.rows.mounts.sessions.get(key)
     const isLogged = !this.#mounts.has(key) && session?.sequence === sequence
-    if (isLogged) for (const inode of inodesOf(this.tip, changes, session.outcomes)) this.#unconfirmed.add(inode)
+    if (isLogged) this.#noteUnconfirmed(changes, session.outcomes)
     this.#mounts.add(key)
     return isLogged
+  }
+
+  #noteUnconfirmed(changes: readonly MountChange[], outcomes: readonly (number | string)[]): void {
+    const inodes = inodesOf(this.tip, changes, outcomes)
+    for (const inode of inodes) this.#unconfirmed.add(inode)
+    for (const [at, change] of changes.entries()) {
+      if (change.type !== 'rename' || typeof outcomes[at] !== 'number') continue
+      const { from, to } = change
+      const inode = this.tip.tree.entry(to.at ?? ROOT, to.path)
+      if (inode !== undefined && inodes.indexOf(inode) === inodes.lastIndexOf(inode))
+        this.#unconfirmedMoves.set(inode, { directory: from.at ?? ROOT, name: from.path })
+    }
   }
 
   #authorize(member: PeerId): void {

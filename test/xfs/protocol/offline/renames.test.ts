@@ -1,6 +1,7 @@
 // @module-tag slow
 import { afterEach, expect, test, vi } from 'vitest'
 import { VOLUME } from '../../../../sim/files/index.ts'
+import { ROOT } from '../../../../xfs/protocol/index.ts'
 import { User } from '../merge/diverged-volume.ts'
 import { OfflineGrid } from './offline-grid.ts'
 
@@ -156,6 +157,30 @@ test('a private file that was renamed and then removed does not become a conflic
   )
   await offline.heal()
   expect(Object.values(await as(0, (user) => user.tree('/d')))).not.toContain('a private text')
+})
+
+test.for(['private', 'directory'])("a mount's rename of /%s that was under way at the cut is no copy", async (name) => {
+  const offline = await OfflineGrid.start(1)
+  const user = new User(offline.at(2))
+  await offline.run(async () => {
+    await chmod(new User(offline.at(0)), '/', 0o777)
+    await user.put({ '/private': 'text', '/directory/': '', '/directory/f': 'text' }, 0o600)
+  })
+  const { inode } = await offline.run(() => user.look(`/${name}`))
+  const { volume, volumes } = offline.at(0)
+  expect(volumes.of(VOLUME).group?.role).toBe('leader')
+  const batch = { type: 'mount-batch', volume: (await offline.run(() => volume.info())).id, mount: 1 } as const
+  await offline.run(() => volume.execute('mount-outcomes', { ...batch, sequence: 1, changes: [{ type: 'renew' }] }))
+  offline.simulation.network.partition([[offline.idOf(0)]])
+  const [from, to] = [
+    { at: ROOT, path: name },
+    { at: ROOT, path: 'moved' },
+  ]
+  const changes = [{ type: 'rename', from, to, isExclusive: false, atMs: 1 } as const]
+  await offline.run(() => volume.execute('mount-outcomes', { ...batch, sequence: 2, changes }))
+  await offline.simulation.run(30_000)
+  await offline.heal()
+  expect(await offline.run(() => user.look('/moved'))).toMatchObject({ inode })
 })
 
 test('if both sides rename a directory, the member gets a private copy of only what it could read', async () => {
