@@ -10,7 +10,7 @@ my ($report, $proc, @command) = @ARGV;
 $SIG{__WARN__} = sub { };
 delete $ENV{PERL_SKIP_LOCALE_INIT};
 # The command may run as the same user. This keeps it from reaching the record through this process.
-syscall(SYS_prctl, PR_SET_DUMPABLE, 0, 0, 0, 0) == 0 or die "roost: cannot watch the command: $!\n";
+syscall(SYS_prctl(), PR_SET_DUMPABLE, 0, 0, 0, 0) == 0 or die "roost: cannot watch the command: $!\n";
 my $child = fork // die "roost: cannot fork: $!\n";
 if (!$child) {
   exec { $command[0] } @command;
