@@ -8,7 +8,7 @@ import { Destination, isUnchangedInput, type Decision, type DestinationOptions, 
 import type { ResultEntry } from './entries.ts'
 import { identityOf, type JournalRecord } from './journal-file.ts'
 import type { Journal } from './journal.ts'
-import { cachesIn, type ListedEntry, type ResultUnit } from './listing.ts'
+import type { ListedEntry, ResultUnit } from './listing.ts'
 
 export interface FetchedJob {
   readonly id: JobId
@@ -87,7 +87,7 @@ export class Merge {
       if (entry.type === 'file')
         this.#newestMs.set(unit.unitId, Math.max(entry.mtimeMs, this.#newestMs.get(unit.unitId) ?? 0))
     this.#isWhole = job.units.every(({ hasExited }) => hasExited) && !entries.some(({ entry }) => isGap(entry))
-    this.#hasUnfetchedFiles = cachesIn(entries).length > 0 || entries.some(({ entry }) => entry.type === 'skipped')
+    this.#hasUnfetchedFiles = entries.some(({ entry }) => mayHideMovedFiles(entry))
     this.destination = new Destination(options.to, {
       ...options,
       policy: {
@@ -327,4 +327,9 @@ function isGap(entry: ResultEntry): boolean {
 /** Returns whether two ids name the same job, or an array and one of its elements. */
 function isPartOf(one: JobId, other: JobId): boolean {
   return one === other || one.startsWith(`${other}_`) || other.startsWith(`${one}_`)
+}
+
+/** Returns whether an entry stands for a place that is not fetched, and that a program may move its files to. */
+function mayHideMovedFiles({ type, name }: ResultEntry): boolean {
+  return type === 'cache' ? /(^|\/)\.cache$/.test(name) : type === 'skipped' && (name === '~' || name === '..')
 }

@@ -313,6 +313,7 @@ test.each<[Result, string[]]>([
   [{ type: 'cache', name: '.cache' }, ['result']],
   [{ type: 'skipped', name: '~', reason: '', isError: false }, ['result']],
   [{ type: 'cache', name: '__pycache__' }, []],
+  [{ type: 'cache', name: '.git' }, []],
 ])('a deleted result stays if it may have moved to what is not fetched: %j', async (unfetched, left) => {
   await fetch([[file('result', 'a')]])
   await fetch([[{ type: 'deleted', name: 'result', ...sent('result') }, unfetched]], { id: 'b' })
