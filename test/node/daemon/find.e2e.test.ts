@@ -163,7 +163,8 @@ describe('a search over the socket', () => {
 
   test('meets its deadline despite unresponsive nodes', async () => {
     hang(from(2, 14))
-    const { end, atMs } = await searched({ where: 'true', count: 14, timeoutMs: 700 })
+    // Otherwise, on a fast machine, it gives up on stragglers just before the deadline.
+    const { end, atMs } = await searched({ where: 'true', count: 14, timeoutMs: 700, isPatient: true })
     expect(end.explanation).toMatchObject({ reason: 'deadline', complete: false, confirmedCount: 1, silentCount: 13 })
     expect(end.explanation.elapsedMs).toBeGreaterThanOrEqual(700)
     expect(atMs.at(-1)!).toBeGreaterThanOrEqual(700)
