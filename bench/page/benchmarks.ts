@@ -147,7 +147,7 @@ export const BENCHMARKS: readonly BenchmarkTable[] = [
     lines: [
       ...sizeLines('small files', '100,000 files'),
       ['The same, after an edit', /^small files, folder, after an edit: time/],
-      ['Peak memory of a daemon in all that, with the catalog', /^small files: peak memory/],
+      ['Peak memory of a daemon, with the catalog', /^small files: peak memory/],
       ...sizeLines('large file', '1 GiB'),
       ['Slowest `ps` during its upload', /^slowest `ps/, 'idle roost'],
       ['Slowest `find` during its upload', /^slowest `find/, 'idle roost'],
