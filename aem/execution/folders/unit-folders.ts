@@ -69,7 +69,7 @@ export interface InputRestorer extends Disposable {
 /** A folder below both limits is copied in a few milliseconds, so its copy is not worth reusing. */
 const REUSED_BYTES_MIN = 1024 ** 2
 const REUSED_ENTRIES_MIN = 100
-/** A baseline is written anew once it has this many amendments for each entry, so that they do not pile up. */
+/** A baseline is written again once it has this many amendments for each entry, so that they do not pile up. */
 const AMENDED_SHARE_MAX = 0.5
 
 interface Dependencies {
