@@ -19,6 +19,8 @@ import {
   recordBaseline,
   removeBaseline,
   sealResults,
+  touchTestOf,
+  type RewriteCheck,
   storeBaseline,
   type Found,
   type Sandbox,
@@ -240,9 +242,10 @@ export class UnitFolders {
     return this.#spares.clear()
   }
 
-  #rewriteCheckOf({ directory }: Unit, copy: WorkingCopy): ((found: Found) => false | Promise<boolean>) | undefined {
-    // A network file system may revise every change time, and the whole folder would be read.
-    return this.#dependencies.isRemote ? undefined : (found) => copy.isRewritten(directory!.work, found)
+  #rewriteCheckOf({ directory }: Unit, copy: WorkingCopy): RewriteCheck {
+    // A network file system may revise every change time after the checkout, and the whole folder would be read.
+    const isSuspect = this.#dependencies.isRemote ? touchTestOf(directory!) : (): boolean => true
+    return (found) => isSuspect(found) && copy.isRewritten(directory!.work, found)
   }
 
   async #fill(unit: Unit, snapshot: Snapshot, { reuses }: { readonly reuses: boolean }): Promise<void> {

@@ -172,12 +172,13 @@ export class WorkingCopy {
 
   /**
    * Returns whether a file has other contents although its size, time and mode are as they were. It reads the file only if
-   * its change time is new, which chmod, chown and a hard link also cause.
+   * its change time is new, which chmod, chown and a hard link also cause. Returns undefined for a file from elsewhere.
    */
-  isRewritten(root: string, { name, stats }: Found): false | Promise<boolean> {
+  isRewritten(root: string, { name, stats }: Found): false | undefined | Promise<boolean> {
     const at = this.manifest.positions.get(name) ?? -1
     const entry = this.manifest.entries[at]
-    if (entry?.type !== 'file' || !this.#stamps.differsOnlyInChangeTime(at, stats)) return false
+    if (entry?.type !== 'file') return undefined
+    if (!this.#stamps.differsOnlyInChangeTime(at, stats)) return false
     return hasContent(root, entry).then((isSame) => !isSame)
   }
 

@@ -17,6 +17,8 @@ const CARRIED_NAME = '.roost-baseline'
 const CARRIED_BYTES_MAX = 128 * 1024 ** 2
 
 const [BASELINE, AMENDMENTS] = ['baseline', 'baseline-amendments']
+/** The shim creates this just before it runs the command. */
+const CLAIM = 'claim'
 /** How much of a baseline is encoded before it is written. */
 const PIECE_CHARS = 64 * 1024
 
@@ -117,6 +119,21 @@ export function hasBaseline({ path }: Sandbox): boolean {
   return existsSync(join(path, BASELINE))
 }
 
+/**
+ * Returns a test for whether a file's inode has changed since the unit started, which shows a rewrite that kept the
+ * size and time. Both times come from the file system's clock. A runner records and amends its baseline after it has started.
+ */
+export function touchTestOf({ path }: Sandbox): (found: Found) => boolean {
+  const timeOf = (name: string): number | undefined => lstatSync(join(path, name), { throwIfNoEntry: false })?.mtimeMs
+  const startedMs = Math.max(timeOf(CLAIM) ?? Infinity, timeOf(BASELINE) ?? 0, timeOf(AMENDMENTS) ?? 0)
+  return ({ stats }) => stats.isFile() && stats.ctimeMs > startedMs
+}
+
+/** Returns whether a touched file counts as rewritten if its old contents are unknown. A new hard link explains the touch. */
+export function mayBeRewritten({ stats }: Found): boolean {
+  return stats.nlink === 1
+}
+
 /** Frees the space that the baseline of a sealed unit takes. */
 export function discardBaseline(sandbox: Sandbox): void {
   if (existsSync(join(sandbox.path, 'results'))) removeBaseline(sandbox)
@@ -128,6 +145,7 @@ export async function withBaselineInside<Result>(
   pack: () => Promise<Result>,
 ): Promise<Result> {
   const stamps = await loadBaseline(path)
+  await spoilRewritten({ path, work }, stamps)
   const carried = join(work, CARRIED_NAME)
   await rm(carried, { force: true })
   const file = await open(carried, 'wx')
@@ -139,6 +157,17 @@ export async function withBaselineInside<Result>(
   } finally {
     await file.close()
     await rm(carried, { force: true })
+  }
+}
+
+/** Makes the stamps of rewritten files match no file, because an archive does not keep change times. */
+async function spoilRewritten(sandbox: Sandbox, stamps: Map<string, Stamp>): Promise<void> {
+  const [isTouched, slice] = [touchTestOf(sandbox), new TimeSlice()]
+  for (const found of walk(sandbox.work, WHOLE)) {
+    const stamp = stamps.get(found.name)
+    if (stamp && isFile(stamp) && !('problem' in found) && isTouched(found) && mayBeRewritten(found))
+      stamps.set(found.name, [stamp[0], stamp[TIME_AT], 0, 0])
+    if (slice.isOver) await slice.next()
   }
 }
 
@@ -161,6 +190,10 @@ export function stampOf({ stats: { size, mtimeMs, mode, ino }, target }: Found):
 
 export function isDirectory([, , mode]: Stamp): boolean {
   return (mode & 0o170000) === 0o040000
+}
+
+function isFile([, , mode]: Stamp): boolean {
+  return (mode & 0o170000) === 0o100000
 }
 
 export function storeJson(file: string, value: unknown): void {

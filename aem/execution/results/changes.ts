@@ -15,8 +15,10 @@ import {
   isDirectory,
   loadBaseline,
   loadJson,
+  mayBeRewritten,
   stampOf,
   storeJson,
+  touchTestOf,
   type Sandbox,
   type Stamp,
 } from './baseline.ts'
@@ -46,9 +48,14 @@ interface ScanOptions {
   /** The same stamps as the stored baseline has, which then need not be read. */
   readonly baseline?: Baseline | undefined
   readonly observer?: ScanObserver | undefined
-  /** Says whether a file that matches its stamp has other contents. Most files should need no promise. */
-  readonly isRewritten?: ((found: Found) => false | Promise<boolean>) | undefined
+  readonly isRewritten?: RewriteCheck | undefined
 }
+
+/**
+ * Says whether a file that matches its stamp has other contents, or returns undefined if it does not know the file. Most
+ * files should need no promise.
+ */
+export type RewriteCheck = (found: Found) => boolean | undefined | Promise<boolean>
 
 /** Stores the changes of a sandbox that holds nothing else. */
 export function storeResults({ path }: Sandbox, entries: readonly ResultEntry[]): void {
@@ -79,7 +86,7 @@ interface Difference {
 /** Returns everything in which a sandbox differs from its baseline. */
 export async function differenceOf(
   { path, work }: Sandbox,
-  { baseline, ...options }: ScanOptions = {},
+  { baseline, observer, isRewritten }: ScanOptions = {},
 ): Promise<Difference> {
   const sealed = async (): Promise<Difference | undefined> => {
     const entries = await readResultsFile(join(path, 'results'))
@@ -90,7 +97,11 @@ export async function differenceOf(
   const known = await sealed()
   if (known) return known
   const unseen = baseline ?? (await loadBaseline(path))
-  const entries = await compare(work, WHOLE, unseen, options)
+  const isTouched = touchTestOf({ path, work })
+  const entries = await compare(work, WHOLE, unseen, {
+    observer,
+    isRewritten: (found) => isRewritten?.(found) ?? (isTouched(found) && mayBeRewritten(found)),
+  })
   const removedDirectories = [...unseen].filter(([, stamp]) => isDirectory(stamp)).map(([name]) => name)
   // If the unit was sealed during the walk, its inputs may have been taken away.
   return (await sealed()) ?? { entries, removedDirectories }

@@ -170,6 +170,28 @@ test.each([
   expect(readFileSync(join(unit.directory.work, 'rewritten'), 'utf8')).toBe('new')
 })
 
+test('a rewritten input is a result without the record of the checkout, and after a checkpoint', async () => {
+  const worker = new Worker(4)
+  folderWith({ rewritten: 'old', linked: 'same' }, worker.source)
+  const setTime = (path: string): void => fs.utimesSync(path, 1e9, 1e9 + 5e-7)
+  setTime(join(worker.source, 'rewritten'))
+  await worker.send()
+  const { directory } = await worker.start()
+  const [claim, path] = [join(directory.path, 'claim'), join(directory.work, 'rewritten')]
+  fs.writeFileSync(claim, '')
+  expect([...(await differenceOf(directory)).entries]).toEqual([])
+
+  fs.writeFileSync(path, 'new')
+  do setTime(path)
+  while (lstatSync(path).ctimeMs <= lstatSync(claim).mtimeMs)
+  fs.linkSync(join(directory.work, 'linked'), join(directory.path, 'link'))
+  const expected = [{ type: 'file', name: 'rewritten', base: { bytes: 3 } }]
+  expect([...(await differenceOf(directory)).entries]).toMatchObject(expected)
+  const moved = { path: folderWith({}), work: directory.work }
+  await withBaselineInside(directory, () => restoreBaseline(moved))
+  expect([...(await differenceOf(moved)).entries]).toMatchObject(expected)
+})
+
 test('a copy that has waited for an hour is scanned again', async () => {
   const worker = new Worker(4)
   await worker.send()
