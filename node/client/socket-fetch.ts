@@ -177,6 +177,12 @@ async function errorOf(response: Response): Promise<RoostError> {
   } catch {
     // The body is not a roost error record.
   }
+  // Node.js answers this itself, also if the daemon was paused while the request arrived.
+  if (response.status === 408)
+    return new RoostError('TIMEOUT', 'the daemon did not receive the whole request in time', {
+      certain: false,
+      hint: 'try again',
+    })
   return new RoostError('INTERNAL', `the daemon returned HTTP ${response.status} without an error record`, {
     certain: false,
     data: { httpStatus: response.status },

@@ -117,6 +117,11 @@ test('throws INTERNAL for an error response without an error record', async () =
   await expect(fetch('/')).rejects.toMatchObject({ code: 'INTERNAL', message: expect.stringContaining('502') })
 })
 
+test('throws TIMEOUT if the daemon gave up on receiving the request', async () => {
+  const fetch = await serve((_request, response) => response.writeHead(408).end())
+  await expect(fetch('/')).rejects.toMatchObject({ code: 'TIMEOUT', certain: false })
+})
+
 test('throws DAEMON_UNREACHABLE with a hint if no daemon is listening', async () => {
   const fetch = socketFetch(join(dir, 'none.sock'), {
     signal: new AbortController().signal,

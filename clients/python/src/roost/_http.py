@@ -75,7 +75,9 @@ class Api:
         try:
             error = error_from(json.loads(text)["error"])
         except (ValueError, KeyError, TypeError):
-            error = RoostError("INTERNAL", f"{method} {route} failed with HTTP status {response.status}")
+            # Node.js answers 408 itself, also if the daemon was paused while the request arrived.
+            code = "TIMEOUT" if response.status == http.HTTPStatus.REQUEST_TIMEOUT else "INTERNAL"
+            error = RoostError(code, f"{method} {route} failed with HTTP status {response.status}")
         raise error
 
     def _connect(self) -> http.client.HTTPConnection:
