@@ -85,6 +85,8 @@ export class DaemonGroups {
   readonly #opening = new Set<string>()
   readonly #published = new Set<string>()
   readonly #reopenings = new Map<string, { readonly timer: NodeJS.Timeout; readonly count: number }>()
+  /** Why replicas last stopped. `failures` drops those that have recovered. */
+  readonly #failures = new Map<string, RoostError>()
   /** Keeps two concurrent calls from giving one name two groups. */
   readonly #creations = new KeyedMutex()
   readonly #mutex = new Mutex()
@@ -166,6 +168,16 @@ export class DaemonGroups {
         },
       ]
     })
+  }
+
+  /** Lists this node's replicas that have stopped, as `kind.name`, although they may be open for another try. */
+  failures(): { readonly name: string; readonly error: RoostError }[] {
+    for (const [group, { data }] of this.#failures) {
+      const core = this.#replicas.replica(group)?.core
+      const isPast = core && !core.isRestoring && core.machine.appliedIndex >= Number(data?.['index'] ?? 0)
+      if (isPast) this.#failures.delete(group)
+    }
+    return [...this.#failures].map(([group, error]) => ({ name: applicationOf(parseGroupId(group)!), error }))
   }
 
   /** Lists the groups in the directory, as `kind.name`. A record outlives its leader for a while. */
@@ -257,6 +269,7 @@ export class DaemonGroups {
       onSingleCopy: this.#parts.onSingleCopy,
       missingVoters: (group) =>
         this.list().flatMap((one) => (one.id === group ? missingVotersOf(one, this.#parts.nodes) : [])),
+      ownFailure: () => this.failures().find((failure) => failure.name === fullName)?.error,
       rebuild: () => this.recovery.rebuildOf(fullName),
       claimed: () => this.recovery.claimedSuccessors(fullName),
       ownId: () => this.#replicas.groups.find((id) => applicationOf(parseGroupId(id)!) === fullName),
@@ -312,7 +325,8 @@ export class DaemonGroups {
 
   #unregister(kind: string): void {
     this.#kinds.delete(kind)
-    for (const group of this.#replicas.groups.filter((id) => parseGroupId(id)?.kind === kind)) this.#close(group)
+    const groups = [...this.#replicas.groups, ...this.#failures.keys()]
+    for (const group of groups.filter((id) => parseGroupId(id)?.kind === kind)) this.#close(group)
   }
 
   #onEvent(event: ReplicaEvent): void {
@@ -328,7 +342,7 @@ export class DaemonGroups {
       case 'members':
         if ((this.#replicas.status(group)?.leader ?? this.#env.self) !== this.#env.self)
           this.onFollowed?.(applicationOf(parseGroupId(group)!))
-        this.#reopenings.delete(group)
+        if (!this.#hasFailed(group)) this.#reopenings.delete(group)
         if (this.#published.has(group)) this.#publish(group)
         return
       case 'invited':
@@ -337,7 +351,8 @@ export class DaemonGroups {
         log.info({ group }, 'removed from a replica group')
         return this.discard(group)
       case 'failed':
-        log.error({ group, error: event.error }, 'replica storage failed; will reopen')
+        log.error({ group, error: event.error }, 'a replica failed; will reopen')
+        this.#failures.set(group, event.error)
         this.#unpublish(group)
         return this.#reopenLater(group)
       case 'refused':
@@ -390,7 +405,12 @@ export class DaemonGroups {
     this.#reopenings.set(group, { timer, count: count + 1 })
   }
 
+  #hasFailed(group: string): boolean {
+    return this.#failures.has(group) && this.failures().some(({ name }) => name === applicationOf(parseGroupId(group)!))
+  }
+
   #close(group: string): void {
+    this.#failures.delete(group)
     clearTimeout(this.#reopenings.get(group)?.timer)
     this.#reopenings.delete(group)
     this.#unpublish(group)

@@ -31,6 +31,8 @@ export interface GroupAskerDependencies<Reply> {
   readonly ownId: () => string | undefined
   /** Returns the names of the voters whose absence leaves a group without a quorum, as far as this node knows. */
   readonly missingVoters?: (group: string) => readonly string[]
+  /** Returns why this node's replica has stopped, if it has. */
+  readonly ownFailure?: () => RoostError | undefined
   /** Returns the order in force if the group has been rebuilt. No other generation may be asked then. */
   readonly rebuild: () => Rebuild | undefined
   /** Lists the successors in owners' orders that this node cannot judge. Their replicas also answer for the earlier id. */
@@ -85,19 +87,27 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
     if (this.#client) return this.#explain(this.#watch(ask(this.#client, options)))
     const { env } = this.#dependencies
     const untilMs = env.nowMs + options.timeoutMs
-    const group = await this.#find(untilMs, options.signal)
+    const group = await this.#explain(this.#find(untilMs, options.signal))
     this.#client ??= this.#clientOf(group)
     return this.#explain(this.#watch(ask(this.#client, { ...options, timeoutMs: Math.max(1, untilMs - env.nowMs) })))
   }
 
-  /** Adds the machines to switch on to the error of a group that has no quorum. */
+  /** Adds the failure of this node's replica, or the machines to switch on, to the error of a group without a quorum. */
   async #explain<Result>(request: Promise<Result>): Promise<Result> {
     const group = this.#group
     try {
       return await request
     } catch (thrown) {
-      if (!(thrown instanceof RoostError) || thrown.code !== 'GROUP_UNREACHABLE' || group === undefined) throw thrown
-      const down = this.#dependencies.missingVoters?.(group) ?? []
+      if (!(thrown instanceof RoostError) || thrown.code !== 'GROUP_UNREACHABLE') throw thrown
+      const cause = this.#dependencies.ownFailure?.()
+      if (cause)
+        throw new RoostError(thrown.code, `${thrown.message}; this machine's replica has stopped: ${cause.message}`, {
+          certain: thrown.certain,
+          data: thrown.data,
+          hint: cause.hint,
+          cause,
+        })
+      const down = group === undefined ? [] : (this.#dependencies.missingVoters?.(group) ?? [])
       if (down.length === 0) throw thrown
       throw new RoostError('GROUP_UNREACHABLE', `${thrown.message}: it has no quorum without ${down.join(', ')}`, {
         certain: thrown.certain,

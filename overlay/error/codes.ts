@@ -313,6 +313,11 @@ export const ERROR_CODES = {
     meaning: 'the database in the data directory could not be read or written',
     hint: 'check the disk with `roost doctor`',
   },
+  REPLICA_OUTDATED: {
+    exit: EXIT.conflict,
+    meaning: "this version of roost or of a plugin cannot read a replica group's log or snapshot",
+    hint: 'on that machine, install a version that accepts all commands and rows of the others; no data has been lost',
+  },
   KEY_INVALID: {
     exit: EXIT.failed,
     meaning: 'a key file is corrupt or readable by other users',

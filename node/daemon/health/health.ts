@@ -41,7 +41,7 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly identity: Pick<IdentityGuard, 'checks'>
   readonly restored: Pick<RestoredState, 'checks'> | undefined
   readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies' | 'isTurnedAway'>
-  readonly groups: Pick<DaemonGroups, 'list' | 'recovery'>
+  readonly groups: Pick<DaemonGroups, 'list' | 'failures' | 'recovery'>
   readonly plugins: PluginHost
   readonly quotas: Pick<QuotaAdmin, 'checks'>
   readonly recovery: () => Promise<{ checks(): Promise<Check[]> }>
@@ -86,6 +86,7 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
         parts.link.outdated().map((id) => parts.discovery.get(id)?.name ?? id),
       ),
       ...(parts.client || isTurnedAway ? [] : await (await parts.recovery()).checks()),
+      ...checkReplicas(parts),
       ...checkLimits(parts.vo, { groupsCount: parts.groups.list().length, wallMs: Date.now() }),
       ...(await parts.quotas.checks()),
       ...(await checkPlugins(parts)),
@@ -109,6 +110,15 @@ function checkListening({ network }: HealthDependencies): Check {
     detail: 'no address that other nodes can dial',
     hint: 'set `listen` to an address of this machine',
   }
+}
+
+function checkReplicas({ groups }: HealthDependencies): Check[] {
+  return groups.failures().map(({ name, error: { message, hint } }) => ({
+    name: `replica of ${name}`,
+    state: 'failed',
+    detail: `stopped: ${message}`,
+    ...(hint !== undefined && { hint }),
+  }))
 }
 
 /** Returns a warning, with the reason, for each temporarily banned peer. */

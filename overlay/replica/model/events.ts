@@ -29,7 +29,7 @@ export type ReplicaEvent =
   | { readonly type: 'invited'; readonly group: string; readonly from: PeerId }
   /** This node was removed from the group. Its data can be deleted. */
   | { readonly type: 'removed'; readonly group: string }
-  /** The replica stopped because its storage failed or is corrupt. It can be reopened from disk. */
+  /** The replica stopped because its storage failed, is corrupt, or cannot be read by its service. It can be reopened from disk. */
   | { readonly type: 'failed'; readonly group: string; readonly error: RoostError }
   /** A peer violated the protocol. */
   | { readonly type: 'refused'; readonly group: string; readonly peer: PeerId; readonly reason: string }

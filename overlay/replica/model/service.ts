@@ -25,7 +25,10 @@ export type DefinedValue = Exclude<Plain, undefined>
  * ```
  */
 export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue, Query = Command> {
-  /** Validates a command before it enters the log. */
+  /**
+   * Validates a command before it enters the log, and again before it is applied. A replica stops at a logged command
+   * that this refuses, so a new version must accept those of all earlier ones.
+   */
   readonly command: Shape<Command>
   readonly query: Shape<Query>
   /** Allows 11 levels of nesting instead of 10. Replicas of release 0.2 and earlier cannot receive such a command. */

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../env/index.ts'
-import type { RoostError } from '../../error/index.ts'
+import { asRoostError, type RoostError } from '../../error/index.ts'
 import type {
   Ack,
   DepartureKind,
@@ -63,6 +63,7 @@ export class ReplicaCore {
   #snapshot: SnapshotMeta | undefined
   #isRestoring = false
   #isApplying = false
+  #applyError: RoostError | undefined
   /** The leader of the current term, if known. */
   leader: PeerId | undefined
   /** Set while this node is about to stop or sleep. */
@@ -183,15 +184,31 @@ export class ReplicaCore {
 
   /** Applies up to `applyCountMax` committed entries. */
   applyMore(): void {
-    if (this.#isRestoring || this.#isApplying) return
+    if (this.#isRestoring || this.#isApplying || this.#applyError) return
     this.#isApplying = true
     let left = this.options.applyCountMax
     while (this.machine.appliedIndex < this.#commitIndex && left-- > 0) {
       const entry = this.log.at(this.machine.appliedIndex + 1)!
-      this.#dependencies.onApplied(entry, this.machine.apply(entry))
+      const outcome = this.#apply(entry)
+      if (this.#applyError) break
+      this.#dependencies.onApplied(entry, outcome)
     }
     this.#isApplying = false
     if (this.machine.appliedIndex < this.#commitIndex) this.#dependencies.onMoreToApply()
+  }
+
+  #apply(entry: Entry): Outcome | undefined {
+    try {
+      return this.machine.apply(entry)
+    } catch (thrown) {
+      this.#applyError = asRoostError(thrown)
+      return undefined
+    }
+  }
+
+  /** Why the next committed entry cannot be applied. The replica must then be closed. */
+  get applyError(): RoostError | undefined {
+    return this.#applyError
   }
 
   /** Whether all committed entries are applied and no snapshot is being restored. */

@@ -38,7 +38,7 @@ export interface ReplicaDependencies {
   readonly isInUse?: () => boolean | undefined
   /** Distinguishes this replica's timers from those of a closed replica of the same group. */
   readonly generation: number
-  /** Called when storage fails. The replica must then be closed. */
+  /** Called when storage fails, or holds what the service cannot read. The replica must then be closed. */
   readonly onFailed: (error: RoostError) => void
   /** Called when the replica becomes leader, to start the heartbeat timer. */
   readonly onLeading: () => void
@@ -65,6 +65,7 @@ export class Replica {
   readonly core: ReplicaCore
   readonly generation: number
   readonly #onLeading: () => void
+  readonly #onFailed: (error: RoostError) => void
   readonly #taker: SnapshotTaker
   readonly #receiver: SnapshotReceiver
   readonly #restorer: SnapshotRestorer
@@ -95,6 +96,7 @@ export class Replica {
     const storedIndex = stored.entries.at(-1)?.index
     this.generation = generation
     this.#onLeading = onLeading
+    this.#onFailed = onFailed
     this.core = new ReplicaCore(
       group,
       stored,
@@ -249,6 +251,7 @@ export class Replica {
       this.#leadership?.advance()
     } else if (timer.type === 'apply') {
       this.#isApplyTimerSet = false
+      if (this.core.applyError) return this.#onFailed(this.core.applyError)
       this.core.applyMore()
       this.#leadership?.onCurrent()
       this.#maybeTakeSnapshot()

@@ -58,10 +58,12 @@ export class SnapshotRestorer {
 
   #end(cause: RoostError): void {
     this.#current = undefined
+    const [code, problem] =
+      cause.code === 'MESSAGE_MALFORMED'
+        ? (['REPLICA_OUTDATED', 'cannot be read by this version'] as const)
+        : (['STORE_FAILED', 'is damaged'] as const)
     this.#onDamaged(
-      new RoostError('STORE_FAILED', `the snapshot of group ${this.#core.group} is damaged: ${cause.message}`, {
-        cause,
-      }),
+      new RoostError(code, `the snapshot of group ${this.#core.group} ${problem}: ${cause.message}`, { cause }),
     )
   }
 }

@@ -9,7 +9,14 @@ export const ROWS_COUNT_MAX = 4_096
 const ROW_WEIGHT_MAX = SERVICE_CHUNK_WEIGHT_MAX - 1_024
 
 const readRows = shape.list(shape.list(plain(SERVICE_CHUNK_WEIGHT_MAX), 2), ROWS_COUNT_MAX)
+const readChunk = plain(SERVICE_CHUNK_WEIGHT_MAX)
 const readKey = shape.text(ROW_WEIGHT_MAX)
+
+/** Throws `MESSAGE_MALFORMED` unless `rowLoader` would accept a row. */
+export function requireLoadable<Value>(key: string, value: Value, readValue: shape.Shape<Value>): void {
+  readValue(value, 'row')
+  readChunk([[readKey(key, 'key'), value]], 'row')
+}
 
 /** Returns a function that validates a snapshot chunk and passes each row to `set`. */
 export function rowLoader<Value>(

@@ -1,6 +1,6 @@
 import type { Shape } from '../../env/index.ts'
 import { weigh, type DefinedValue } from '../model/index.ts'
-import { ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowLoader } from './row-chunks.ts'
+import { ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, requireLoadable, rowLoader } from './row-chunks.ts'
 
 /**
  * A map with copy-on-write snapshots, from which a service can take its `snapshot` and `restore`. If a row changes
@@ -12,12 +12,14 @@ import { ROWS_COUNT_MAX, ROWS_WEIGHT_MAX, rowLoader } from './row-chunks.ts'
  */
 export class SnapshotTable<Value extends DefinedValue> {
   readonly #value: Shape<Value>
+  readonly #isWriteChecked: boolean
   readonly #rows = new Map<string, Value>()
   readonly #iterators = new Set<SnapshotIterator<Value>>()
 
-  /** `value` validates the values in a snapshot. */
-  constructor(value: Shape<Value>) {
+  /** `value` validates the values in a snapshot, and those that are set unless the service `checksWrites` itself. */
+  constructor(value: Shape<Value>, { checksWrites = false }: { readonly checksWrites?: boolean } = {}) {
     this.#value = value
+    this.#isWriteChecked = checksWrites
   }
 
   get size(): number {
@@ -32,7 +34,9 @@ export class SnapshotTable<Value extends DefinedValue> {
     return this.#rows.entries()
   }
 
+  /** Throws, and changes nothing, if a snapshot with this row could not be loaded. */
   set(key: string, value: Value): void {
+    if (!this.#isWriteChecked) requireLoadable(key, value, this.#value)
     this.#preserve(key)
     this.#rows.set(key, value)
   }

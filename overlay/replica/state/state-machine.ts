@@ -48,7 +48,10 @@ export class StateMachine {
     const depthMax = this.#service.hasDeepCommands ? DEEP_COMMAND_DEPTH_MAX : COMMAND_DEPTH_MAX
     if (weigh(known, depthMax) > COMMAND_WEIGHT_MAX)
       throw new RoostError('MESSAGE_TOO_LARGE', `the command exceeds the limit of ${COMMAND_WEIGHT_MAX} bytes`)
-    return canonical(known) as DefinedValue
+    const logged = canonical(known) as DefinedValue
+    // A validator that refuses its own result would stop every replica.
+    this.#service.command(logged, 'normalised command')
+    return logged
   }
 
   /** Whether the service has an admission check. */
@@ -77,13 +80,17 @@ export class StateMachine {
     }
   }
 
-  /** Applies the next entry. Returns undefined for entries that did not come from a client. */
+  /**
+   * Applies the next entry. Returns undefined for entries that did not come from a client. Throws `REPLICA_OUTDATED`,
+   * and changes nothing, if the service cannot read the command: other replicas may have applied it.
+   */
   apply(entry: Entry): Outcome | undefined {
+    const command = entry.type === 'command' ? this.#readLogged(entry.command, entry.index) : undefined
     this.#appliedIndex = entry.index
     this.#atMs = Math.max(this.#atMs, entry.atMs)
     if (entry.type === 'open') return this.#sessions.open(entry.index, entry.peer, this.#atMs)
     if (entry.type === 'command')
-      return this.#sessions.run(entry, this.#atMs, () => this.#applyCommand(entry, entry.index))
+      return this.#sessions.run(entry, this.#atMs, () => this.#applyCommand(command, entry.peer, entry.index))
     return undefined
   }
 
@@ -123,9 +130,21 @@ export class StateMachine {
     }
   }
 
-  #applyCommand({ command, peer }: CommandContent, index: number): Result {
+  #readLogged(command: DefinedValue, index: number): unknown {
+    try {
+      return this.#service.command(command, 'command')
+    } catch (cause) {
+      const reason = asRoostError(cause).message
+      throw new RoostError('REPLICA_OUTDATED', `this version cannot read entry ${index} of the log: ${reason}`, {
+        cause,
+        data: { index },
+      })
+    }
+  }
+
+  #applyCommand(command: unknown, peer: PeerId, index: number): Result {
     return resultOf(() =>
-      this.#service.apply(this.#service.command(command, 'command'), {
+      this.#service.apply(command, {
         index,
         atMs: this.#atMs,
         peer,

@@ -1,11 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import { RoostError, type PeerId } from '../../../overlay/index.ts'
+import { RoostError, shape, type PeerId } from '../../../overlay/index.ts'
 import {
   GROUP_COUNT_MAX,
   MemoryDisk,
   replicaCallWire,
   Replicas,
   replicaWire,
+  type DefinedValue,
   type ReplicaEvent,
   type ReplicaParts,
   type ReplicaReply,
@@ -97,7 +98,36 @@ describe('the groups of a node', () => {
     expect(node!.events.at(-1)).toMatchObject({ type: 'failed', error: { code: 'STORE_FAILED' } })
     expect(node!.replicas.groups).toEqual([])
   })
+
+  test('stop at a committed command that their version cannot read, while the others go on', async () => {
+    const grid = new Grid(3)
+    const [leader, other, older] = grid.nodes
+    older!.makeService = () => notesWith(shape.union({ put: shape.record({ key: text, text }) }))
+    leader!.create('group', [other!, older!])
+    await grid.sim.run(10_000)
+    const send = await grid.openSession(leader!)
+    expect(await send({ type: 'append', key: 'a', text: 'new' })).toEqual({ type: 'done', result: 'new' })
+    await grid.sim.run(2_000)
+    const failure = older!.events.find(({ type }) => type === 'failed')
+    expect(failure).toMatchObject({ error: { code: 'REPLICA_OUTDATED' } })
+    expect(await send({ type: 'append', key: 'a', text: 'er' })).toEqual({ type: 'done', result: 'newer' })
+  })
+
+  test('refuse a command that their own validator could not read back', async () => {
+    const grid = new Grid(1)
+    const [node] = grid.nodes
+    node!.makeService = () => notesWith((value) => ({ type: 'put', key: text(value, 'key'), text: '' }))
+    node!.create('group', [])
+    await grid.sim.run(1_000)
+    const send = await grid.openSession(node!)
+    expect(await send('a')).toMatchObject({ type: 'failed', error: { code: 'MESSAGE_MALFORMED' } })
+    await grid.sim.run(1_000)
+    expect(node!.replicas.groups).toEqual(['group'])
+  })
 })
+
+const text = shape.text(100)
+const notesWith = (command: (value: unknown, path: string) => unknown): Notes => Object.assign(new Notes(), { command })
 
 /** Simulated nodes that can host many groups, on disks with 1 ms latency. */
 class Grid {
@@ -115,6 +145,14 @@ class Grid {
   ask(from: PeerId, of: GridNode, request: ReplicaRequest): Promise<ReplicaReply> {
     return this.sim.runTask(() => of.replicas.answer(from, request), 10_000)
   }
+
+  /** Returns a function that sends commands to a node's own replica. */
+  async openSession(node: GridNode): Promise<(command: DefinedValue) => Promise<ReplicaReply>> {
+    const { session } = (await this.ask(node.id, node, { type: 'open', group: 'group' })) as { session: number }
+    let sequence = 0
+    return (command) =>
+      this.ask(node.id, node, { type: 'command', group: 'group', session, sequence: ++sequence, settled: 1, command })
+  }
 }
 
 class GridNode {
@@ -124,6 +162,7 @@ class GridNode {
   readonly #disks = new Map<string, FailingDisk>()
   readonly #timers = new DiskTimers()
   id: PeerId = ''
+  makeService = (): Notes => new Notes()
 
   constructor(opens: boolean) {
     this.#opens = opens
@@ -149,7 +188,7 @@ class GridNode {
   #parts(group: string): ReplicaParts {
     const disk = new FailingDisk(this.#timers)
     this.#disks.set(group, disk)
-    return { service: new Notes(), storage: disk.storage }
+    return { service: this.makeService(), storage: disk.storage }
   }
 }
 

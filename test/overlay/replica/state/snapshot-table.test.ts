@@ -65,3 +65,11 @@ test('rejects malformed chunks', () => {
   for (const chunk of ['rows', [['a']], [['a', 1]], [[1, 'a']], [['a', 'x'.repeat(11)]]])
     expect(() => take(chunk)).toThrow(expect.objectContaining({ code: 'MESSAGE_MALFORMED' }))
 })
+
+test('refuses a row that it could not load from a snapshot', () => {
+  const table = new SnapshotTable(shape.list(shape.integer(), 100_000))
+  table.set('a', [1])
+  for (const row of [[-1], Array.from({ length: 30_000 }, () => 1)])
+    expect(() => table.set('a', row)).toThrow(expect.objectContaining({ code: 'MESSAGE_MALFORMED' }))
+  expect(table.get('a')).toEqual([1])
+})
