@@ -244,6 +244,12 @@ export class UnitDirectory {
     this.#overwrite('lease', `${String(Math.floor(untilMs / 1_000)).padEnd(LEASE_CHARS)}${bound}\n`)
   }
 
+  /** Makes the shim keep the unit frozen after a delay, until the next call. An infinite delay lifts that. */
+  setCurfew(inMs: number): void {
+    if (inMs === Infinity) rmSync(this.#file('curfew'), { force: true })
+    else this.#overwrite('curfew', `${String(Math.ceil(uptime() + inMs / 1_000)).padEnd(LEASE_CHARS)}\n`)
+  }
+
   /** Replaces or removes the time limit that the shim enforces. */
   setTimeLimit(timeMs = 0): void {
     this.#overwrite('limit', `${String(Math.ceil(timeMs)).padEnd(LIMIT_CHARS)}\n`)

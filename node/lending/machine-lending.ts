@@ -1,6 +1,7 @@
 import { statfsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type {
+  Curfew,
   DiskShares,
   Eviction,
   Lending,
@@ -31,6 +32,8 @@ const NO_DEADLINE_MS = Number.MAX_SAFE_INTEGER
 /** How long the owner's load must stay low by default, so that jobs do not resume between two compiler runs. */
 const RESUME_AFTER_MS = 30_000
 const SAMPLE_MS = 5_000
+/** How long jobs may run while no daemon measures the owner's condition. It covers a restart. */
+const UNWATCHED_MS = 60_000
 /** The file store's largest share of the disk limit. The rest keeps a full store from locking jobs out. */
 const STORE_SHARE = 0.8
 
@@ -147,6 +150,14 @@ export class MachineLending implements Lending {
 
   get lentMs(): number {
     return this.#watch?.lentMs ?? Infinity
+  }
+
+  get curfew(): Curfew | undefined {
+    if (!this.#watch) return undefined
+    const isForeseeable = this.#watch.condition.usesOnlyClock && !this.#conditionPause
+    // A running daemon notices the end of the hours first.
+    const inMs = Math.min(this.#watch.lentMs + SAMPLE_MS, isForeseeable ? Infinity : UNWATCHED_MS)
+    return { inMs, exempts: this.#stored.offer.exemptsOwner ? this.#dependencies.owner?.() : undefined }
   }
 
   get storeBytesMax(): number {

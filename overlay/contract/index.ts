@@ -53,6 +53,7 @@ export type { Answers, AskedNode, AskLimits, Census, UnreachedNode, WholeGrid } 
 export type { GpuLoad, GpuProcess, Gpus } from './gpus.ts'
 export type {
   DiskShares,
+  Curfew,
   Eviction,
   Lending,
   LendingJobs,

@@ -20,6 +20,14 @@ export interface Pause {
   readonly exempts?: string | undefined
 }
 
+/** When jobs must freeze if the daemon no longer follows the owner's condition. */
+export interface Curfew {
+  /** Infinite if the condition will hold for as long as can be foreseen. */
+  readonly inMs: number
+  /** As for a `Pause`. */
+  readonly exempts?: string | undefined
+}
+
 /** A job that the owner has sent away. It may return from the Unix time `untilMs` on. */
 export interface Eviction {
   readonly job: string
@@ -87,6 +95,8 @@ export interface Lending {
   readonly evictions?: readonly Eviction[]
   /** The time until the machine's lending hours end. Infinite or absent if no end is known. */
   readonly lentMs?: number
+  /** Absent unless the offer has a condition. */
+  readonly curfew?: Curfew | undefined
   readonly disk: DiskShares
   /** The size up to which the file store accepts data. Unlike `disk`, it does not read `store`. */
   readonly storeBytesMax: number

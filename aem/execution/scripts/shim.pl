@@ -17,7 +17,7 @@ sub SIG_BLOCK() { 0 }
 sub SIG_UNBLOCK() { 1 }
 sub WNOHANG() { 1 }
 
-# How long an expired lease can go unnoticed.
+# How long an expired lease or a curfew can go unnoticed.
 sub LEASE_POLL_S() { 3 }
 # How often a frozen unit is frozen again, in case it was sent SIGCONT, and how long a renewal can go unnoticed.
 sub FROZEN_POLL_S() { 1 }
@@ -194,8 +194,11 @@ sub supervise {
     (my $until, $frozen_max) = split ' ', read_file "$dir/lease";
     ($lease_left = $until - uptime) > 0;
   };
-  my %due;
-  if (-e "$dir/lease") {
+  my %due = (lease => LEASE_POLL_S);
+  my $needs_lease = -e "$dir/lease";
+  # A runner's directory may have that of an earlier element.
+  unlink "$dir/curfew";
+  if ($needs_lease) {
     $is_leased->() or put("$dir/exit", 'unleased 0 .'), exit;
     $due{lease} = 0;
   }
@@ -249,8 +252,9 @@ sub supervise {
       undef $timer;
       # The daemon counts the time for which the unit is also suspended.
       $frozen_for += $now - $frozen_at if defined $frozen_at && !-e "$dir/suspended";
-      if ($is_leased->()) {
-        ($timer, $due{lease}) = (start_timer($lease_left), $now + LEASE_POLL_S);
+      if (!$needs_lease || $is_leased->()) {
+        return $keep_frozen->() if read_file("$dir/curfew") =~ /^(\d+)/ && $1 <= uptime;
+        ($timer, $due{lease}) = ($needs_lease ? start_timer($lease_left) : undef, $now + LEASE_POLL_S);
         $try_thawing->() if defined $frozen_at || -e "$dir/frozen";
         return;
       }

@@ -16,7 +16,8 @@ import { SCRIPTS } from '../scripts/index.ts'
  * - `suspended`: the time limit is paused. `paused` holds the total of earlier suspensions in milliseconds.
  * - `lease`: when the lease expires, in seconds since boot, and for how many seconds the unit may then stay frozen.
  *   `unleased` means that its expiry ended the unit.
- * - `frozen`: the shim must thaw the unit once its lease is valid and it is not `suspended`. The time limit is paused.
+ * - `curfew`: from when the machine's owner wants the unit frozen, in seconds since boot. Only the Perl shim reads it.
+ * - `frozen`: the shim must thaw the unit once it has a lease, no curfew, and is not `suspended`. The time limit is paused.
  * - `interrupted`: a batch system or init sent TERM to the shim (../interruption.ts). The daemon never does.
  * - `entered`: `roost exec` has started a process in the unit.
  * - `quiet` or `view`: the shim does not report leftover processes (../leftovers.ts).

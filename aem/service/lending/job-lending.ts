@@ -25,6 +25,7 @@ import {
   type UnitId,
   type UnitOrder,
 } from '../../protocol/index.ts'
+import { Curfews } from './curfews.ts'
 import {
   BackupRepeater,
   discardFinished,
@@ -89,6 +90,7 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   /** Each job's last unit that had to leave for lack of disk. Its files are results only if it still succeeded. */
   readonly #shedForDisk = new BoundedMap<JobId, UnitId>(SHED_COUNT_MAX)
   readonly #eviction: ResultEviction
+  readonly #curfews: Curfews
   readonly #guests = new GuestWatch({
     guests: () => this.#staying().filter(({ order }) => this.#isGuest(order.owner)),
     totalBytes: totalmem(),
@@ -124,6 +126,7 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
       onMoved: () => (this.#diskMeasuredMs = -Infinity),
       nowMs: () => performance.now(),
     })
+    this.#curfews = new Curfews({ lending: dependencies.lending, log: dependencies.log, units: () => this.#units() })
     dependencies.gpus?.limit(dependencies.lending.limits.gpus)
   }
 
@@ -131,11 +134,13 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   start(): void {
     const { lending, log } = this.#dependencies
     lending.jobs = this
+    this.#curfews.apply()
     this.#dependencies.processLimits.priority?.follow(() => this.#units())
     if (this.limits) this.apply().catch((error: unknown) => log.warn({ error }, 'failed to apply the offer'))
   }
 
   async stop(): Promise<void> {
+    if (this.#dependencies.lending.jobs === this) this.#curfews.stop()
     this.#dependencies.lending.jobs = undefined
     clearInterval(this.#timer)
     await this.#dependencies.processLimits.close()
@@ -256,6 +261,7 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   async apply(): Promise<void> {
     const { lending, gpus, agent } = this.#dependencies
     const { limits } = lending
+    this.#curfews.apply()
     if (limits !== this.#appliedLimits) {
       this.#appliedLimits = limits
       const running = agent()

@@ -1,5 +1,6 @@
 import type { AvailabilityReport } from '../../api/index.ts'
 import { stopDaemon } from '../../client/index.ts'
+import type { LendingReport } from '../../lending/index.ts'
 import type { Flags } from '../action.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
@@ -12,9 +13,18 @@ export async function down(session: Session, _operands: readonly string[], { han
     ({ kind }) => kind === 'always',
     () => false,
   )
+  // A client lends nothing, and has no offer.
+  const hasJobs = await get<LendingReport>(session, '/node/offer').then(
+    ({ resources }) => Boolean(resources['cores']?.used),
+    () => false,
+  )
   const status = await stopDaemon(session.fetch, handOver ? '/shutdown?handOver=true' : '/shutdown')
   session.output.document({ id: status.id, name: status.name, pid: status.pid, unavailable: status.unavailable })
   session.output.line(`${status.name} is down`)
+  if (hasJobs)
+    session.output.progress(
+      'its jobs go on without the daemon; to take the machine back, run `roost up --detach` and `roost node pause`',
+    )
   if (status.unavailable.length > 0)
     session.output.progress(
       `unavailable to other machines until it is back: ${status.unavailable.join(', ')}`,

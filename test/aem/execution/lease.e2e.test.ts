@@ -103,3 +103,28 @@ test('frozen time is bounded, and does not count against the time limit', () =>
     expect(await exitOf(bounded.unitId)).toEqual({ kind: 'unleased' })
     expect(text(started, bounded.unitId)).not.toContain('term')
   }))
+
+test('a unit freezes at its curfew without a daemon, with or without a lease, and continues when it is lifted', async () => {
+  const capabilities = { forkServer: await ForkServer.open() }
+  const scenes = [false, true].map(async (isLeased) => {
+    const first = startLauncher({ capabilities })
+    const order = orderFor(TICKS, { frozenMsMax: 120_000, limits: { processesCount: 100 } })
+    await first.launcher.start(order, isLeased ? first.launcher.uptimeMs + 600_000 : undefined)
+    await expect.poll(() => text(first, order.unitId), POLL).toContain('tick')
+    const directory = first.launcher.directoryOf(order.unitId)
+    directory.setCurfew(1_000)
+    first.launcher.close()
+    await expect.poll(() => existsSync(`${directory.path}/frozen`), POLL).toBe(true)
+
+    const next = startLauncher({ capabilities, root: first.root })
+    expect(await next.launcher.recover()).toMatchObject([{ state: 'running' }])
+    const before = text(next, order.unitId)
+    await sleep(1_500)
+    expect(text(next, order.unitId)).toBe(before)
+    directory.setCurfew(Infinity)
+    await expect.poll(() => text(next, order.unitId), POLL).not.toBe(before)
+    await next.launcher.signal(order.unitId, 'KILL')
+    await next.exitOf(order.unitId)
+  })
+  await Promise.all(scenes)
+})

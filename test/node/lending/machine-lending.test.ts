@@ -92,6 +92,18 @@ test.each([
   expect(lending.lentMs).toBe(minutes * 60_000)
 })
 
+test.each([
+  [undefined, undefined],
+  ['!Weekend', (5 * 1_440 - 479) * 60_000 + 5_000],
+  ['Weekend', 60_000],
+  ['!Weekend && OwnerCpuLoad < 1', 60_000],
+])('with %s, jobs may run for %s ms without the daemon', async (when, inMs) => {
+  const { open, after } = machine()
+  const lending = await open({ when })
+  await after(0, lending)
+  expect(lending.curfew?.inMs).toBe(inMs)
+})
+
 test('stores a range of hours as an expression', async () => {
   const { open } = machine()
   await open({ when: '18:00-08:00' })
