@@ -95,6 +95,11 @@ export class Simulation {
     return this.#kernel.clock.nowMs
   }
 
+  /** Whether messages are passed by reference, without checks. Only then are protocols run in batches. */
+  get isPlain(): boolean {
+    return this.#kernel.codecMode === undefined
+  }
+
   /** A hash of all events so far, as 16 hexadecimal digits. */
   get traceHash(): string {
     return this.#kernel.trace.hash

@@ -53,7 +53,7 @@ export class DiscoveryGrid extends QueryGrid {
   }
   /**
    * Batched peer sampling. It is off if there are attackers, because batched messages bypass the host that tampers with
-   * them.
+   * them. It is also off if messages are checked: each node then has its own tables, as in a daemon.
    */
   readonly #batch: SamplingBatch | undefined
   readonly #discoveries: (GossipDiscovery | undefined)[] = []
@@ -63,7 +63,7 @@ export class DiscoveryGrid extends QueryGrid {
     super(simulation, options.population)
     this.#options = options
     this.#tuning = options.tuning ?? tuningFor()
-    if (!options.infiltration)
+    if (!options.infiltration && simulation.isPlain)
       this.#batch = new SamplingBatch({ ...this.#tuning.sampling, nodesCountMax: NODES_COUNT_MAX })
     collectByHeapSize()
     fillNarrowHolesFirst()

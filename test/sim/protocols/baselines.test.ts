@@ -47,6 +47,13 @@ describe.each(['xtreemos', 'random-walk', 'central', 'full'])('%s', (protocol) =
   })
 })
 
+test('roost has the same cost and query results with and without --strict', async () => {
+  const options = { nodes: 50, seed: 3, cycles: 6, share: 0.2, protocol: 'roost:cellSize=8' }
+  const [plain, strict] = [await simulate('churn', options), await simulate('churn', { ...options, strict: true })]
+  expect(strict.sections['cost']).toEqual(plain.sections['cost'])
+  expect(strict.sections['selection']!['findMs']).toEqual(plain.sections['selection']!['findMs'])
+})
+
 test('xtreemos visits few nodes beyond the matches of a one-dimensional range', async () => {
   const { contacts, recall } = await measure({
     protocol: 'xtreemos',
