@@ -7,7 +7,7 @@ import type { SamplingOptions } from '../../overlay/sampling/index.ts'
  * - `answer`: they only reply to shuffles.
  * - `push`: they also start `PUSH_COUNT` shuffles per cycle with honest nodes.
  * - `eclipse`: like `push`, but all shuffles target a few honest nodes.
- * - `swallow`: they push but never reply, so the entries sent to them are lost.
+ * - `swallow`: they push but never reply to a shuffle, so the entries sent to them are lost.
  * - `replay`: they push, and also pass off old descriptors of honest nodes as fresh.
  */
 export const SAMPLING_ATTACKS = ['answer', 'push', 'eclipse', 'swallow', 'replay'] as const
