@@ -56,7 +56,7 @@ export function addFindCommands(
         '20 with an expression, otherwise all',
       ),
     )
-    .option('--rank <expression>', 'sort by this expression, highest first')
+    .option('--rank <expression>', 'sort by this expression, highest first; undefined counts as 0')
     .addOption(
       new Option('--timeout <duration>', 'time limit for the search').default('5s', '5s, or 60s for all matches'),
     )

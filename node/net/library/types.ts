@@ -76,7 +76,10 @@ export interface ResourceDiscovery {
 export interface FindOptions extends AbortOptions {
   /** The maximum number of nodes. Default: all matches. */
   readonly count?: number
-  /** A numeric expression; higher values come first. Default: the order of the replies. */
+  /**
+   * A numeric expression; higher values come first. Undefined counts as 0, so write `-(Price ?: 1e9)` for the lowest
+   * price. Default: the order of the replies.
+   */
   readonly rank?: string
   /** The nodes to leave out. */
   readonly except?: readonly PeerId[]

@@ -29,6 +29,11 @@ describe('a live query', () => {
     },
   )
 
+  test('a default ranks a node without the attribute last', () => {
+    const request = { where: 'true', rank: '-(Price ?: 1e9)' }
+    expect(live().service.answer(asker, request)).toMatchObject({ rank: -1e9 })
+  })
+
   test.each([['Missing'], ['"fast"'], ['1.0e308 * 1.0e308'], ['Cores / 0']])('a rank of %s counts as 0', (rank) => {
     expect(live().service.answer(asker, { where: 'true', rank })).toMatchObject({ rank: 0 })
   })
