@@ -1,4 +1,4 @@
-import type { Finding, SectionStyle } from '../style.ts'
+import type { Finding, SectionStyle, Values } from '../style.ts'
 
 const RECOVERY_LABELS = {
   connectedCycle: ['Cycle in which the grid was connected', 'count'],
@@ -23,6 +23,16 @@ function recovery(section: string, fault: string, style: SectionStyle): SectionS
     headlines: [`${section}.connectedCycle`, `${section}.foundCycle`],
     findings: (values) => [fault, values[`${section}.queriesCount`] === 0 ? unmeasured : measured],
   }
+}
+
+/** Says what a query sent. A protocol counts its own contacts, and may report none if all replies came too late. */
+function queryEffort(values: Values): string {
+  if (values['selection.contacts.mean'] !== 0) return 'A query sent {selection.contacts.mean} on average'
+  // A confirmation is a request and a reply. The margin covers rounding.
+  const confirmationMessages = 2 * Number(values['selection.contactsWithChecks.mean']) + 1e-6
+  return Number(values['cost.messagesPerQuery'] ?? 0) > confirmationMessages
+    ? 'A query caused {cost.messagesPerQuery} messages on average'
+    : 'Queries took all candidates from local tables'
 }
 
 /** The sections about queries and membership. */
@@ -63,7 +73,7 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
           : 'None of the {selection.queries} queries had a settled match to find.',
       ],
       values['selection.queries'] !== 0 &&
-        `${values['selection.contacts.mean'] === 0 ? 'Queries took all candidates from local tables' : 'A query sent {selection.contacts.mean} on average'}, with a median latency of {selection.findMs.p50} (99th percentile: {selection.findMs.p99}).`,
+        `${queryEffort(values)}, with a median latency of {selection.findMs.p50} (99th percentile: {selection.findMs.p99}).`,
     ],
     charts: [
       {
