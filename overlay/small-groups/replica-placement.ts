@@ -17,8 +17,10 @@ import {
   LEARNERS_MAX,
   replicasOf,
   VOTERS_MAX,
+  type AnyService,
   type GroupAsker,
   type GroupConfiguration,
+  type GroupInspector,
   type Groups,
   type GroupState,
 } from '../replica/index.ts'
@@ -178,6 +180,43 @@ export class ReplicaPlacement {
       .filter((node) => !isEphemeral(node))
       .filter(({ id, state }) => state === 'alive' && !members.includes(id) && !this.#isLeaving(id, options))
       .filter(({ id }) => id !== options.uncounted && groups.recovery?.mayHost(this.#kind, name, id) !== false)
+  }
+
+  /** Returns an inspector that also reports `obstaclesToLeaving`. */
+  withObstacles<Service extends AnyService>(
+    inspector: GroupInspector<Service>,
+    groupOf: (service: Service) => PlacedGroup | undefined,
+  ): GroupInspector<Service> {
+    return {
+      ...inspector,
+      describe: async (service, outage) => {
+        const contents = await inspector.describe(service, outage)
+        const obstacles = await this.obstaclesToLeaving(groupOf(service), outage.leaving)
+        return { ...contents, losses: [...contents.losses, ...obstacles] }
+      },
+    }
+  }
+
+  /**
+   * Returns why this node cannot leave a group of a plugin that not every node runs, for `GroupContents.losses`. It is
+   * empty if another node is `leaving`, or if none is up, which `roost leave` reports by itself.
+   */
+  async obstaclesToLeaving(group: PlacedGroup | undefined, leaving: PeerId | undefined): Promise<string[]> {
+    const { confirm } = this.#defaults
+    if (!group || !confirm || leaving !== this.#ports.runtime.self) return []
+    const { name, configuration } = group
+    const replicas = replicasOf(configuration)
+    const others = [
+      ...replicas.filter((node) => node !== leaving && this.#isUp(node)),
+      ...this.listSpares(name, replicas).map(({ id }) => id),
+    ]
+    if (others.length === 0) return []
+    // `confirm` asks only a sample of a longer list.
+    for (let start = 0; start < others.length; start += PROBES_COUNT) {
+      const hosts = await confirm(others.slice(start, start + PROBES_COUNT), { name, isOptional: false })
+      if (hosts.length > 0) return []
+    }
+    return ['no other machine that is up runs its plugin; start the plugin on another machine first']
   }
 
   /** Returns whether a node has been down for long enough to be replaced. */

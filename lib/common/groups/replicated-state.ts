@@ -8,8 +8,15 @@ import {
   RoostError,
   shape,
 } from '../../../overlay/index.ts'
-import type { CallEnv, NameRecord, PeerId, RegistryRequest } from '../../../overlay/index.ts'
-import type { AskOptions, GroupAsker, Host, ReplicatedService } from '../../../overlay/contract/index.ts'
+import type {
+  CallEnv,
+  GroupInspector,
+  GroupState,
+  NameRecord,
+  PeerId,
+  RegistryRequest,
+} from '../../../overlay/index.ts'
+import type { AnyService, AskOptions, GroupAsker, Host, ReplicatedService } from '../../../overlay/contract/index.ts'
 import { NameRecords } from './name-records.ts'
 import { registryVoters } from './registry-voters.ts'
 
@@ -55,7 +62,8 @@ export async function openReplicatedState<Command, Reply, Query = Command>(
   host: Host,
   { kind, create, reply }: ReplicatedStateOptions<Command, Reply, Query>,
 ): Promise<ReplicatedState<Command, Reply, Query>> {
-  await host.groups.register(kind, () => create(), { hasDynamicVotes: true })
+  const inspector = inspectorOf(kind, (leaving) => group.obstaclesToLeaving(leaving))
+  await host.groups.register(kind, () => create(), { inspector, hasDynamicVotes: true })
   const client = host.groups.client<Command, Reply, Query>(kind, NAME, reply)
   const group = new StateGroup(host, kind)
   // This rejects when the plugin stops.
@@ -64,6 +72,25 @@ export async function openReplicatedState<Command, Reply, Query = Command>(
     execute: (command, options) =>
       group.ensure().then(() => client.execute(command, { timeoutMs: ASK_MS, ...options })),
     read: (query, options) => group.ensure().then(() => client.read(query, { timeoutMs: ASK_MS, ...options })),
+  }
+}
+
+/** Tells `roost leave` and `roost node rm` whether the group can move. It never runs the plugin's state machine. */
+function inspectorOf(kind: string, obstaclesTo: (leaving: PeerId | undefined) => Promise<string[]>): GroupInspector {
+  const ignore = (): null => null
+  const blank: AnyService = {
+    command: ignore,
+    query: ignore,
+    apply: ignore,
+    read: ignore,
+    snapshot: () => [],
+    restore: () => ignore,
+  }
+  return {
+    title: (name) => `group ${kind}.${name}`,
+    blank: () => blank,
+    describe: async (_service, { leaving }) => ({ summary: '', losses: await obstaclesTo(leaving), warnings: [] }),
+    files: () => [],
   }
 }
 
@@ -123,16 +150,24 @@ class StateGroup {
 
   /** Learns whether the group exists, and replaces lost replicas whenever this node leads it. */
   async maintain(client: Pick<GroupAsker<never, never, never>, 'change'>): Promise<never> {
-    const { groups, log } = this.#host
+    const { log } = this.#host
     for (;;) {
       await this.#env.sleep(PLACEMENT_MS)
       await this.#learnFromNewcomers()
-      const group = groups.list().find(({ kind, name }) => kind === this.#kind && name === NAME)
+      const group = this.#group()
       if (group?.role !== 'leader') continue
       await this.#placement.step(group, client).catch((thrown: unknown) => {
         log.warn({ kind: this.#kind, error: asRoostError(thrown) }, 'failed to move a replica; will retry')
       })
     }
+  }
+
+  obstaclesToLeaving(leaving: PeerId | undefined): Promise<string[]> {
+    return this.#placement.obstaclesToLeaving(this.#group(), leaving)
+  }
+
+  #group(): GroupState | undefined {
+    return this.#host.groups.list().find(({ kind, name }) => kind === this.#kind && name === NAME)
   }
 
   async #findOrCreate(): Promise<void> {

@@ -58,7 +58,10 @@ export class FleetHost {
   }
 
   start(): Promise<void> {
-    return this.#ports.groups.register(FLEET_KIND, (name) => this.#open(name), { inspector, hasDynamicVotes: true })
+    return this.#ports.groups.register(FLEET_KIND, (name) => this.#open(name), {
+      inspector: this.placement.withObstacles(inspector, () => this.#group()),
+      hasDynamicVotes: true,
+    })
   }
 
   #open(name: string): FleetReplica {

@@ -77,7 +77,7 @@ export class SpaceHost {
   /** Opens the stored replicas. No timer runs while there is none. */
   start(): Promise<void> {
     return this.#ports.groups.register(SPACE_KIND, (name) => this.#open(name), {
-      inspector: spaceInspector,
+      inspector: this.placement.withObstacles(spaceInspector, ({ state }) => this.#groupOf(state.name)),
       hasDynamicVotes: true,
     })
   }

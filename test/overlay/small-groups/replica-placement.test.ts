@@ -157,3 +157,20 @@ test('every group with a quorum settles without losing it', async () => {
   })
   await fc.assert(settles, { numRuns: 2_000 })
 })
+
+test.each<[string, string, string, string, Situation, boolean]>([
+  ['is the only one with the plugin', 's', 'ab', '', {}, true],
+  ['has a standby that has dropped the plugin', 'sa', '', '', {}, true],
+  ['shares the plugin only with a node that is down', 'sa', 'b', 'a', { down: { a: 1 } }, true],
+  ['shares the plugin with another replica', 'sa', 'b', 'a', {}, false],
+  ['shares the plugin with one of many nodes', 's', 'abcdefghijklmnopqr', 'r', {}, false],
+  ['is alone in the grid', 's', '', '', {}, false],
+])('reports the obstacles for a leaving node that %s', async (_name, replicas, spares, hosts, situation, isBlocked) => {
+  const canHost = async (node: string): Promise<boolean> => hosts.includes(node)
+  const probe = probeCandidates({ canHost, runtime: { rng: seededRng(1) } } as never)
+  const placement = placementOf(replicas + spares, { ...situation, ...probe })
+  expect(await placement.obstaclesToLeaving(groupOf(replicas), 's')).toEqual(
+    isBlocked ? [expect.stringContaining('no other machine that is up runs its plugin')] : [],
+  )
+  expect(await placement.obstaclesToLeaving(groupOf(replicas), undefined)).toEqual([])
+})
