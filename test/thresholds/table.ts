@@ -40,7 +40,7 @@ export const THRESHOLDS: readonly Threshold[] = [
   ['aem/data/folders/scan/local-snapshot.ts RETAINED_BYTES_MAX', 'total', 'folder'],
   ['aem/service/folders/download.ts READ_BYTES_MAX', 'total', 'folder'],
   ['aem/execution/folders/unit-folders.ts REUSED_ENTRIES_MIN', 'count', 'folder'],
-  ['aem/data/store/chunk-files.ts SINGLE_SYNCS_COUNT_MAX', 'count', 'folder'],
+  ['lib/common/disk/flusher.ts SINGLE_SYNCS_COUNT_MAX', 'count', 'folder', 'results'],
   ['aem/data/folders/transfer.ts BATCH_COUNT_MAX', 'count', 'folder', 'inputs'],
   ['aem/client/folder/send-folder.ts UNCUT_ENTRIES_MAX', 'count', 'folder'],
   ['aem/service/folders/relay.ts READ_COUNT_MAX', 'count', 'inputs'],

@@ -2,7 +2,6 @@ import {
   closeSync,
   constants,
   copyFileSync,
-  fsync,
   mkdirSync,
   openSync,
   readFileSync,
@@ -12,19 +11,14 @@ import {
 } from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
-import { countBufferGarbage, runProgram } from '../../../lib/common/index.ts'
-import { mapDiskError, writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
+import { countBufferGarbage } from '../../../lib/common/index.ts'
+import { Flusher, mapDiskError, SINGLE_SYNCS_COUNT_MAX, writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
 import { BoundedMap, Mutex } from '../../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 import { sha256Of, TimeSlice, type Chunk } from '../folders/index.ts'
 import { ChunkPacks, unlessMissing, type NamedChunk } from './chunk-packs.ts'
 
-/** Above this many new files, flushing the whole file system is faster than flushing each. */
-const SINGLE_SYNCS_COUNT_MAX = 200
-/** Concurrent flushes share a journal commit. One thread of Node's pool stays free. */
-const PARALLEL_SYNCS_COUNT = 3
 /** Flushing starts in the background after this much, so that little is left at the end of a transfer. */
 const UNSYNCED_BYTES_MAX = 8 * 1024 ** 2
 /** How many of the latest large chunks have a CRC-32 in memory. It finds damage in an eighth of the time of SHA-256. */
@@ -41,6 +35,7 @@ export class ChunkFiles {
   readonly #onLoss: () => void
   readonly #unsynced = new Set<string>()
   readonly #unsyncedDirectories = new Set<string>()
+  readonly #flusher = new Flusher()
   readonly #syncing = new Mutex()
   readonly #checksums = new BoundedMap<string, number>(CHECKSUMS_COUNT_MAX)
   #unsyncedBytes = 0
@@ -133,9 +128,7 @@ export class ChunkFiles {
     const paths = [...this.#unsynced]
     this.#unsynced.clear()
     try {
-      if (paths.length > SINGLE_SYNCS_COUNT_MAX && (await syncFileSystem(this.#root))) return
-      const queue = [...paths, ...directories].values()
-      await Promise.all(Array.from({ length: PARALLEL_SYNCS_COUNT }, () => syncFiles(queue)))
+      await this.#flusher.flush([...paths, ...directories])
     } catch (thrown) {
       this.#failure = diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
       for (const directory of directories) this.#unsyncedDirectories.add(directory)
@@ -189,18 +182,4 @@ function readIfPresent(path: string): Buffer | undefined {
   } catch (thrown) {
     return unlessMissing(thrown as NodeJS.ErrnoException)
   }
-}
-
-async function syncFiles(paths: Iterable<string>): Promise<void> {
-  for (const path of paths) {
-    // Garbage collection may have removed the file.
-    if (!statSync(path, { throwIfNoEntry: false })) continue
-    const fd = openSync(path, 'r')
-    await promisify(fsync)(fd).finally(() => closeSync(fd))
-  }
-}
-
-/** Calls syncfs(2) through sync(1). Returns false if the system has neither. */
-async function syncFileSystem(path: string): Promise<boolean> {
-  return process.platform === 'linux' && (await runProgram('sync', ['-f', path], { timeoutMs: Infinity })).status === 0
 }

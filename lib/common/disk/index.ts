@@ -7,6 +7,7 @@ export {
   writeFileAtomicSync,
 } from './write-file.ts'
 export type { WriteFileOptions } from './write-file.ts'
+export { Flusher, SINGLE_SYNCS_COUNT_MAX } from './flusher.ts'
 export { requireSpaceToReopen } from './database-space.ts'
 export { StateFile, StateFileError } from './state-file.ts'
 export { StateTable } from './state-table.ts'
