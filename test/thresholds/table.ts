@@ -49,6 +49,7 @@ export const THRESHOLDS: readonly Threshold[] = [
   ['aem/data/results/file-io.ts CHUNK_BYTES', 'each', 'results', 'chain', 'output'],
   ['aem/service/results/backup-offer.ts SMALL_BYTES_MAX', 'total', 'results', 'output'],
   ['aem/service/results/backup-store.ts BATCH_BYTES_MAX', 'total', 'backup'],
+  ['aem/service/results/backup-store.ts BACKUP_SYNCS_COUNT_MAX', 'count', 'array'],
   ['aem/service/results/backup-receiver.ts UNSYNCED_BYTES_MAX', 'total', 'results'],
   [['resultBackup', backupBytes], 'total', 'results', 'chain', 'output'],
   [["a log's share of resultBackup", backupBytes / 4], 'total', 'output', 'backup'],

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 import { isJobId, parseElementId, submittedIdOf, type JobId } from '../../protocol/index.ts'
@@ -66,7 +66,7 @@ export class CheckpointFiles {
       await write(unfinished)
       await sync(unfinished)
       await rename(unfinished, file)
-      await sync(directory)
+      await Promise.all([directory, dirname(directory), this.#root].map(sync))
     } catch (thrown) {
       await rm(unfinished, { force: true })
       throw diskError(thrown, 'cannot store the checkpoint', 'STORE_FAILED')

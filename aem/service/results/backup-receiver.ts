@@ -5,7 +5,7 @@ import { parseUnitId, type UnitId } from '../../protocol/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 import { decodeResponse, type FolderService } from '../folders/index.ts'
 import { readRange } from '../../data/results/index.ts'
-import { cborRequest, SMALL_BYTES_MAX, STALLED_MS, type BackupOffer, type BackupRead } from './backup-offer.ts'
+import { cborRequest, STALLED_MS, type BackupOffer, type BackupRead } from './backup-offer.ts'
 import type { BackupBatch, BackupStore } from './backup-store.ts'
 import type { LogName, OutputCopies } from './output-copies.ts'
 
@@ -69,15 +69,17 @@ export class BackupReceiver {
     }
   }
 
-  /** Verifies and stores plain parts. Small backups come by the hundred, and are left to the file system's own flush. */
+  /** Verifies and stores plain parts. Resolves once the backups that they complete are durable. */
   async put(node: PeerId, batch: BackupBatch): Promise<void> {
     const { store } = this.#dependencies
     const damaged = batch.parts.find(({ data, crc }) => crc !== undefined && crc32(data) !== crc)
     if (damaged) throw new RoostError('TRANSFER_FAILED', `the backup of unit ${damaged.unitId} has a wrong checksum`)
     for (const { unitId } of batch.parts) this.#forget(node, unitId)
     await store.put(node, batch)
-    for (const { unitId, offset, data, totalBytes } of batch.parts)
-      if (totalBytes >= SMALL_BYTES_MAX && offset + data.length === totalBytes) await store.sync(node, unitId)
+    const completed = batch.parts.filter(({ offset, data, totalBytes }) => offset + data.length === totalBytes)
+    // A full store makes room for later backups at the cost of earlier ones, even within a batch.
+    const unitIds = completed.map(({ unitId }) => unitId).filter((unitId) => store.currentPath(node, unitId))
+    await store.sync(node, unitIds)
   }
 
   /** Returns the backup that may be read in place of a unit's own files, if there is one. */
@@ -149,12 +151,12 @@ export class BackupReceiver {
       arrival.change = Promise.withResolvers()
       if (arrival.writtenBytes - syncedBytes < UNSYNCED_BYTES_MAX) continue
       syncedBytes = arrival.writtenBytes
-      syncing = syncing.then(() => store.sync(node, unitId))
+      syncing = syncing.then(() => store.sync(node, [unitId]))
       syncing.catch(() => {})
     }
     if (arrival.writtenBytes < totalBytes) throw new RoostError('TRANSFER_FAILED', 'it ended early')
     await syncing
-    await store.sync(node, unitId)
+    await store.sync(node, [unitId])
   }
 
   async *#fetch(node: PeerId, unitId: UnitId, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {

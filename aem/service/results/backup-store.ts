@@ -1,7 +1,6 @@
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
-import { promisify } from 'node:util'
-import { StateFile, syncDirectory } from '../../../lib/common/disk/index.ts'
+import { Flusher, StateFile } from '../../../lib/common/disk/index.ts'
 import { RoostError, shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
 import { diskError } from '../../data/disk/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
@@ -16,6 +15,8 @@ export const BATCH_PARTS_MAX = 500
 const FREE_BYTES_MIN = 256 * 1024 ** 2
 /** How long an unfinished upload is kept. */
 const PARTIAL_MS_MAX = 3_600_000
+/** Above this many files, one flush of the file system replaces theirs. Arrays send small backups by the hundred. */
+const BACKUP_SYNCS_COUNT_MAX = 16
 const CHAIN_SUFFIX = '.chain'
 /** An empty file of this name marks a backup as the only copy of its results. */
 const MARK_NAME = /^([^/]+)\/([^-]+)-(\d+)\.only$/
@@ -78,6 +79,7 @@ export class BackupStore {
   readonly #senders = new Map<PeerId, Sender>()
   /** The `NODE/JOB` pairs that have a file with a chain of receipts. */
   readonly #chains = new Set<string>()
+  readonly #flusher = new Flusher(BACKUP_SYNCS_COUNT_MAX)
   #loaded: Promise<void> | undefined
 
   constructor(root: string, options: BackupStoreOptions) {
@@ -98,16 +100,18 @@ export class BackupStore {
     }
   }
 
-  /** Makes what has been stored of a backup durable. If that fails, removes the backup and throws. */
-  async sync(node: PeerId, unitId: UnitId): Promise<void> {
-    const backup = this.#senders.get(node)?.backups.get(unitId)
-    if (!backup) throw new RoostError('DISK_FULL', `the backup of unit ${unitId} was removed to make room`)
+  /** Makes what has been stored of backups durable. If that fails, removes them and throws. */
+  async sync(node: PeerId, unitIds: readonly UnitId[]): Promise<void> {
+    const backups = unitIds.map((unitId) => {
+      const backup = this.#senders.get(node)?.backups.get(unitId)
+      if (!backup) throw new RoostError('DISK_FULL', `the backup of unit ${unitId} was removed to make room`)
+      return backup
+    })
+    const directories = backups.every(({ isPartial }) => isPartial) ? [] : [join(this.#root, node), this.#root]
     try {
-      const fd = fs.openSync(this.pathOf(backup), 'r')
-      const directories = backup.isPartial ? [] : [join(this.#root, node), this.#root]
-      await Promise.all([promisify(fs.fsync)(fd).finally(() => fs.closeSync(fd)), ...directories.map(syncDirectory)])
+      await this.#flusher.flush([...directories, ...backups.map((backup) => this.pathOf(backup))])
     } catch (thrown) {
-      this.remove(this.#senders.get(node)?.backups.get(unitId) ?? backup)
+      for (const backup of backups) this.remove(this.#senders.get(node)?.backups.get(backup.unitId) ?? backup)
       throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
     }
   }
@@ -205,7 +209,7 @@ export class BackupStore {
     } catch (thrown) {
       throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
     }
-    await Promise.all(unitIds.map((unitId) => this.sync(node, unitId)))
+    await this.sync(node, unitIds)
   }
 
   isOnlyCopy({ node, unitId }: StoredBackup): boolean {
@@ -349,7 +353,14 @@ export class BackupStore {
       const backup = { node, unitId, receipt, bytes: Number(bytes), untilMs: Number(untilMs), isPartial: Boolean(part) }
       return parseUnitId(unitId) && backup.bytes >= 0 && backup.untilMs >= 0 ? [backup] : []
     })
-    for (const backup of backups.sort((one, other) => one.untilMs - other.untilMs)) this.#add(backup)
+    const slice = new TimeSlice()
+    for (const backup of backups.sort((one, other) => one.untilMs - other.untilMs)) {
+      // A backup that a power cut has truncated must not count as a copy, or hide an intact one on another node.
+      const bytes = fs.statSync(this.pathOf(backup), { throwIfNoEntry: false })?.size ?? Infinity
+      if (backup.isPartial || bytes >= backup.bytes) this.#add(backup)
+      else fs.rmSync(this.pathOf(backup), { force: true })
+      if (slice.isOver) await slice.next()
+    }
     for (const name of names) {
       const [, node = '', unitId = '', markedMs] = MARK_NAME.exec(name) ?? []
       if (markedMs === undefined) continue

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { BackupReceiver } from '../../../../aem/service/results/backup-receiver.ts'
 import { BackupStore } from '../../../../aem/service/results/backup-store.ts'
 import { RemoteResults } from '../../../../aem/service/results/remote-results.ts'
@@ -44,4 +44,12 @@ test('output continues from the worker where its backup broke off', async () => 
   expect(String((await output.next()).value)).toBe('one ')
   broken.resolve()
   expect([String(await collect(output)), await accepting]).toEqual(['two', 'TRANSFER_FAILED'])
+})
+
+test('a batch of small backups is acknowledged only after one flush of them all', async () => {
+  const [store, unitIds] = [openStore(), [unitId, unitId.replace(/0$/, '1')]]
+  const sync = vi.spyOn(store, 'sync').mockRejectedValue(new Error('EIO'))
+  const parts = unitIds.map((id) => ({ unitId: id, receipt, totalBytes: 2, offset: 0, data: Buffer.from('hi') }))
+  await expect(new BackupReceiver({ store } as never).put('A', { keepMs: 1_000, parts })).rejects.toThrow('EIO')
+  expect(sync.mock.calls).toEqual([['A', unitIds]])
 })

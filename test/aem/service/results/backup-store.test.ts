@@ -1,3 +1,4 @@
+import { truncateSync } from 'node:fs'
 import { beforeEach, expect, test } from 'vitest'
 import { BackupStore } from '../../../../aem/service/results/backup-store.ts'
 import { resultSettingsOf } from '../../../../aem/service/results/settings.ts'
@@ -111,4 +112,12 @@ test('a lowered limit removes other backups, and leaves the only copies to be mo
   store = new BackupStore(root, { bytesMax: 64 * 1024, keepMs: 1_000, wallMs: () => nowMs })
   expect((await store.trim()).map(({ unitId }) => unitId)).toEqual([unit(0)])
   expect(await stored()).toEqual(['A0', 'A1'])
+})
+
+test('a backup that a power cut has truncated does not count', async () => {
+  await put('A', 0)
+  await put('A', 1)
+  truncateSync(store.pathOf((await store.find(() => true))[0]!))
+  store = open()
+  expect(await stored()).toEqual(['A1'])
 })
