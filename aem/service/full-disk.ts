@@ -9,13 +9,13 @@ const MEASUREMENT_MS = 250
 export function fullDiskCheck(path: string, runtime: Pick<Runtime, 'nowMs'>): () => boolean {
   let last = { atMs: -Infinity, isFull: false }
   return () => {
-    if (runtime.nowMs - last.atMs >= MEASUREMENT_MS) last = { atMs: runtime.nowMs, isFull: isFull(path) }
+    if (runtime.nowMs - last.atMs >= MEASUREMENT_MS) last = { atMs: runtime.nowMs, isFull: isDiskFull(path) }
     return last.isFull
   }
 }
 
-/** A file system that does not report its size counts as having room. */
-function isFull(path: string): boolean {
+/** Returns whether the disk that holds `path` is full. One that does not report its size counts as having room. */
+export function isDiskFull(path: string): boolean {
   try {
     const { blocks, bavail, bsize } = statfsSync(path)
     return blocks > 0 && bavail * bsize < FREE_DISK_BYTES_MIN

@@ -1,9 +1,9 @@
 import { bytesText, utcText } from '../base/index.ts'
 
-/** Why a placed unit has not started. */
+/** Why a placed unit has not started, or cannot continue. */
 export type UnitWait = BatchWait | InputWait | SetupWait
 
-/** The progress of an image pull or an environment build. */
+/** The progress of an image pull or an environment build, or another obstacle on the node. */
 export interface SetupWait {
   readonly activity: string
 }

@@ -3,13 +3,17 @@ import type { GridFiles } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { listOutputs, openOutput, readOutput, redirectVariables, requireKept, UnitLog } from '../../execution/index.ts'
 import type { UnitId, UnitWait } from '../../protocol/index.ts'
+import { isDiskFull } from '../full-disk.ts'
 import { decodeStatement, type Attachable, type OutputFiles, type OutputQuery } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { ExecInput } from './exec-sessions.ts'
 
 type Dependencies = Pick<ApiDependencies, 'launcher' | 'readers' | 'sessions'> & {
+  readonly dataDir: string
   readonly files?: GridFiles | undefined
 }
+
+const FULL_DISK_ACTIVITY = 'held up by a full disk on its node; free some space there'
 
 /** Serves the output, files and exec sessions of the units on this node. */
 export class LocalUnitApi {
@@ -36,7 +40,9 @@ export class LocalUnitApi {
 
   async unitWait(unitId: UnitId, call: ApiRequest): Promise<UnitWait | undefined> {
     this.#requireReader(unitId, { ...call, isPassedOn: true })
-    return this.#dependencies.launcher.waitOf(unitId)
+    const { launcher, dataDir } = this.#dependencies
+    const wait = await launcher.waitOf(unitId)
+    return wait ?? (isDiskFull(dataDir) ? { activity: FULL_DISK_ACTIVITY } : undefined)
   }
 
   async unitOutput(unitId: UnitId, query: OutputQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {

@@ -324,13 +324,14 @@ export class JobExplainer {
     return { facts: [...facts.values()].slice(0, WHY_NODES_MAX), isWhole: isComplete && facts.size <= WHY_NODES_MAX }
   }
 
-  /** Asks the nodes of starting units what they wait for, such as a batch queue. Omits nodes that do not respond. */
+  /** Asks the nodes of units what they wait for, such as a batch queue or disk space. Omits nodes that do not respond. */
   async #waits({ units }: JobView, call: ApiRequest): Promise<UnitWait[]> {
-    const { self, controllers, localUnits } = this.#dependencies
-    const starting = units.filter(({ state }) => state === 'starting').slice(0, WAITS_ASKED_MAX)
+    const { self, nodes, controllers, localUnits } = this.#dependencies
+    const starting = units.filter(({ state }) => state === 'starting')
+    const running = units.filter(({ state, node }) => state === 'running' && nodes.get(node!)?.state === 'alive')
     const signal = AbortSignal.any([call.signal, AbortSignal.timeout(ASK_MS)])
     const asked = await Promise.allSettled(
-      starting.map(async ({ node, unitId }) => {
+      [...starting, ...running].slice(0, WAITS_ASKED_MAX).map(async ({ node, unitId }) => {
         if (node === self) return localUnits.unitWait(unitId!, call)
         const response = await controllers.ask(node!, `/units/${unitId}/wait`, forwardedInit({ ...call, signal }))
         return waitSchema.parse(await boundedJson(response, WAIT_BYTES_MAX)).wait

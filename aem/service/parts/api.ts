@@ -79,7 +79,7 @@ function routesOf(parts: Parts): Routes {
   const { folders, launcher, gpus, meters, results, stale, resolver, jobs } = parts
   const { self, nodes, runtime } = host
   const api = apiDependenciesOf(parts)
-  const localUnits = new LocalUnitApi({ ...api, files })
+  const localUnits = new LocalUnitApi({ ...api, files, dataDir: host.dataDir })
   const explainer = new JobExplainer({ ...api, grid: host.grid, runtime, jobs, localUnits })
   const submissions = new SubmitApi({ ...api, audit: host.audit, files, folders, earlySearch })
   const dispatch = async (request: Request, caller: Caller): Promise<Response> => routes.app.fetch(request, { caller })

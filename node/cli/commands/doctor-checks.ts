@@ -8,6 +8,8 @@ import type { DoctorReply } from '../../api/index.ts'
 
 export type Check = DoctorReply['checks'][number]
 
+const FREE_SPACE_HINT = 'free some space, or move the data directory with --data'
+
 export interface LocalChecksOptions {
   readonly dataDir: string
   readonly userDir: string
@@ -66,7 +68,10 @@ async function checkDataDir(dataDir: string): Promise<Check[]> {
         name: 'data',
         state: 'failed',
         detail: `${dataDir} is not writable: ${cause}`,
-        hint: 'choose another directory with --data or ROOST_DATA, or fix its permissions',
+        hint:
+          cause === 'ENOSPC' || cause === 'EDQUOT'
+            ? FREE_SPACE_HINT
+            : 'choose another directory with --data or ROOST_DATA, or fix its permissions',
       },
     ]
   const { bavail, bsize } = await statfs(existing)
@@ -78,7 +83,7 @@ async function checkDataDir(dataDir: string): Promise<Check[]> {
       name: 'disk',
       state,
       detail: `${sizeText(freeBytes)} free at ${existing}`,
-      ...(state !== 'ok' && { hint: 'free some space, or move the data directory with --data' }),
+      ...(state !== 'ok' && { hint: FREE_SPACE_HINT }),
     },
   ]
 }

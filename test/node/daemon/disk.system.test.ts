@@ -48,6 +48,7 @@ describe('a full disk', () => {
         stdout: '',
         stderr: expect.stringContaining('DISK_FULL'),
       })
+    expect((await machine.run('doctor')).stdout).toContain('free some space')
     disk.free()
     await machine.up()
   })
@@ -120,6 +121,20 @@ describe('a full disk', () => {
     expect(await other.run('run', '--rank', 'Name == "full"', '--', 'echo', 'well')).toMatchObject({ stdout: 'well\n' })
     disk.free()
     await until('the job is done', async () => (await other.ask(`/aem/jobs/${id}`)).state === 'done')
+  })
+
+  test('is named as what holds up a running job', async (context) => {
+    const disk = smallDisk(16_384)
+    if (disk === undefined) return context.skip(NO_MOUNT)
+    const machine = machineOn({ ROOST_DATA: join(disk.path, 'data') })
+    await machine.up()
+    const { id } = await machine.json('run', '--detach', '--', 'sleep', '600')
+    await until('the job runs', async () => (await machine.ask(`/aem/jobs/${id}`)).state === 'running')
+    disk.fill()
+    expect((await machine.run('why', id)).stdout).toMatch(/full\s+disk/)
+    disk.free()
+    expect((await machine.run('why', id)).stdout).not.toContain('disk')
+    await machine.json('cancel', id)
   })
 
   test('fails the unit that filled it, but not the daemon', async (context) => {
