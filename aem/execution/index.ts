@@ -45,7 +45,9 @@ export { readSecrets } from './unit-secrets.ts'
 export { Environments } from './environments/index.ts'
 export {
   discardBaseline,
+  flushUnit,
   hasBaseline,
+  mayBeTruncated,
   holdsMergedElements,
   listMergedElements,
   redirectVariables,

@@ -34,6 +34,7 @@ import { GpuUse, UNUSED_GPU_MS, type GpuLoads } from './gpus/index.ts'
 import { ticketVariables } from './kerberos/index.ts'
 import { leftoversWarningIn } from './leftovers.ts'
 import { usedSince, type Reading } from './metering/index.ts'
+import { holdsMergedElements } from './results/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
 import { freezerOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
 import { isRunning, Remover, signalGroup, UptimeClock, type ProcessMark } from './system/index.ts'
@@ -540,6 +541,11 @@ export class LocalLauncher implements BackEnd {
   async #recoverUnit(unitId: UnitId, directory: UnitDirectory): Promise<RecoveredUnit | undefined> {
     if (this.#units.has(unitId)) return undefined
     const record = directory.readOrder()
+    if (record === undefined && holdsMergedElements(unitId, directory.path)) {
+      // A power cut has taken the order of an element that wrote nothing, but the others in its directory are intact.
+      this.#unloaded.add(unitId, directory)
+      return undefined
+    }
     if (record === undefined || directory.claim()) {
       // The unit never started: either its order was not fully written, or we have just claimed it before its shim.
       await this.#teardown.discard(unitId, directory, cgroupOf(directory))

@@ -9,6 +9,7 @@ import { explainKernelKill } from './kernel-kills.ts'
 import { destroyTicket } from './kerberos/index.ts'
 import { blameSuspend } from './machine-sleep.ts'
 import { usedBy } from './metering/index.ts'
+import { mayBeTruncated } from './results/index.ts'
 import { endProcesses } from './suspension.ts'
 import { type Remover, signalGroup } from './system/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
@@ -47,6 +48,9 @@ export class UnitTeardown {
       })
     }
     exit = blameSuspend(explainKernelKill(blameInterruption(exit, unit), unit, this.#oomKills), unit)
+    // The exit record may have reached the disk without the files that the unit wrote.
+    if (exit.kind === 'exited' && mayBeTruncated(directory))
+      exit = { kind: 'vanished', reason: 'the machine was restarted before its results were known to be on disk' }
     warnOfStrayFiles(unit)
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
     const memoryBytes = unit.memoryLimit?.killedAtBytes

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { NAME_CHARS_MAX } from '../../data/disk/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
@@ -22,6 +22,7 @@ import {
   type Sandbox,
   type Stamp,
 } from './baseline.ts'
+import { isFlushed } from './damage.ts'
 import { currentPath } from './merged-elements.ts'
 import { readResultsFile, writeResultsFile } from './results-file.ts'
 import { walk, WHOLE, type Found, type Scope, type Visit } from './sandbox-walk.ts'
@@ -89,7 +90,11 @@ export async function differenceOf(
   { baseline, observer, isRewritten }: ScanOptions = {},
 ): Promise<Difference> {
   const sealed = async (): Promise<Difference | undefined> => {
-    const entries = await readResultsFile(join(path, 'results'))
+    const list = join(path, 'results')
+    // A power cut can empty the list of a flushed unit only if that wrote nothing.
+    if (statSync(list, { throwIfNoEntry: false })?.size === 0 && isFlushed({ path, work }))
+      return { entries: [], removedDirectories: [] }
+    const entries = await readResultsFile(list)
     return (
       entries && { entries, removedDirectories: (await loadJson<string[]>(join(path, 'removed-directories'))) ?? [] }
     )

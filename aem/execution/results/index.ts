@@ -32,6 +32,8 @@ export {
 } from './changes.ts'
 export { isCache, isInCache, type Found, type Visit } from './sandbox-walk.ts'
 export { listsDeclared, SandboxResults, type UnitResults } from './sandbox-results.ts'
+export { mayBeTruncated } from './damage.ts'
+export { flushUnit } from './durability.ts'
 export { Selector } from './selector.ts'
 export { redirectVariables, UnitLog } from './unit-log.ts'
 export { holdsMergedElements, listMergedElements, MergedElements } from './merged-elements.ts'

@@ -12,6 +12,7 @@ import { TimeSlice } from '../../data/folders/index.ts'
 import { listOutputs } from '../staging/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { contentsOf, differenceOf } from './changes.ts'
+import { damagedResults, mayBeTruncated, requireWhole } from './damage.ts'
 import { FileOpener } from './open-within.ts'
 import { isCache } from './sandbox-walk.ts'
 import type { Selector } from './selector.ts'
@@ -43,9 +44,13 @@ export class SandboxResults implements UnitResults {
     // A job with tasks collects the files of all its units in the first.
     if (this.#order.tasks && this.#order.index > 0) return []
     const [all, slice] = [new EntryList(), new TimeSlice()]
-    const { entries, removedDirectories } = await differenceOf(this.#directory)
+    const { entries, removedDirectories } = await differenceOf(this.#directory).catch((thrown: unknown) => {
+      throw thrown instanceof SyntaxError ? damagedResults('its list of results is unreadable', thrown) : thrown
+    })
+    const isSuspect = mayBeTruncated(this.#directory)
     let hasDeletions = false
     for (const entry of entries) {
+      if (isSuspect && (!selector || selector.match(entry))) requireWhole(this.#directory, entry)
       hasDeletions ||= entry.type === 'deleted'
       const isNamed = entry.type === 'cache' && selector?.names(entry.name)
       if (isNamed) await all.pushAll(await contentsOf(this.#directory.work, entry.name))

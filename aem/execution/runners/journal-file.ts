@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { syncDirectory } from '../../../lib/common/disk/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
+import { Mutex, RoostError } from '../../../overlay/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
 import type { JournaledOutcome, UnitOrder } from '../../protocol/index.ts'
 import { BOOT_ID } from '../unit-directory.ts'
@@ -46,12 +46,14 @@ export type JournalRecord =
  * - `journal` is append-only. Each record has the lengths of its JSON and its data and a CRC-32 of both, as 32-bit
  *   big-endian numbers, and then those two parts. The first damaged record ends the journal.
  * - `index` is a sparse array of the offset of each element's exit, so that lookups need no memory.
- * - `closed` says that the index is durable and that nothing is left to recover.
+ * - `closed` says that the index and the elements that were copied out are durable, and that nothing is left to recover.
  */
 export class JournalFile {
   readonly path: string
   /** The length of the valid records. Known only while the journal is open. */
   bytes = 0
+  #syncedBytes = 0
+  readonly #syncing = new Mutex()
   #open: { readonly journal: number; readonly index: number } | undefined
 
   constructor(path: string) {
@@ -92,8 +94,15 @@ export class JournalFile {
     this.bytes += framed.length
   }
 
+  /** Makes the records so far durable. The calls that arrive during a sync share the next one. */
   sync(): Promise<void> {
-    return syncData(this.#descriptors.journal)
+    const wantedBytes = this.bytes
+    return this.#syncing.run(async () => {
+      if (this.#syncedBytes >= wantedBytes) return
+      const { bytes } = this
+      await syncData(this.#descriptors.journal)
+      this.#syncedBytes = bytes
+    })
   }
 
   /** Yields all records and rebuilds the index. */

@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { Flusher } from '../../../lib/common/disk/index.ts'
 import { diskError } from '../../data/disk/index.ts'
 import {
   elementIdOf,
@@ -13,6 +14,7 @@ import {
   type UnitId,
   type UnitOrder,
 } from '../../protocol/index.ts'
+import { flushUnit, holdsMergedElements, mayBeTruncated } from '../results/index.ts'
 import type { Remover } from '../system/index.ts'
 import { BOOT_ID, JOURNAL_SUFFIX, RUNNER_NAME, UnitDirectory, type Takeover } from '../unit-directory.ts'
 import { JournalFile } from './journal-file.ts'
@@ -21,6 +23,9 @@ import { suitsRunners } from './runner-command.ts'
 import { readLastRequest } from './runner-link.ts'
 import { elementOf, RunnerPool } from './runner-pool.ts'
 import type { RunnerHost } from './runner.ts'
+
+/** Follows the id in the name of the directory of an element that was copied out of its journal. */
+const COPY_SUFFIX = '.00000000'
 
 interface JournalsHost extends RunnerHost {
   /** The parent of the unit directories. */
@@ -38,6 +43,9 @@ export class Journals {
   /** Each array's journals, by their ids. */
   readonly #files = new Map<JobId, Map<UnitId, JournalFile>>()
   readonly #pools = new Set<RunnerPool>()
+  /** The elements of each open journal that have been given directories, which are flushed when it closes. */
+  readonly #copiedOut = new WeakMap<JournalFile, Map<UnitId, UnitDirectory>>()
+  readonly #flusher = new Flusher()
   /** The last element that was written or read. Readers ask for it repeatedly, and then for its neighbours. */
   #last: { readonly file: JournalFile; readonly element: JournaledElement } | undefined
 
@@ -55,14 +63,17 @@ export class Journals {
     this.#add(id, file)
     const pool: RunnerPool = new RunnerPool(id, file, {
       ...this.#host,
-      extract: (unitId) => this.#host.adopt(unitId, this.#extractAsUnit(unitId)),
+      extract: (unitId) => this.#host.adopt(unitId, this.#extractAsUnit(unitId, file)),
       onRecorded: (record, data) => {
         this.#last = {
           file,
           element: new JournaledElement(elementOrderOf(order, record.element), record, Buffer.concat(data)),
         }
       },
-      onClosed: () => this.#pools.delete(pool),
+      close: () => {
+        this.#pools.delete(pool)
+        return this.#close(file)
+      },
     })
     this.#pools.add(pool)
     return pool
@@ -121,11 +132,16 @@ export class Journals {
   /** Makes ordinary units of all elements that are not settled. `names` lists the root directory. */
   async recover(names: readonly string[]): Promise<RecoveredJournal[]> {
     const { root } = this.#host
-    const journals: RecoveredJournal[] = []
+    const [journals, present] = [[] as RecoveredJournal[], new Set(names)]
     for (const name of names.filter((one) => one.endsWith(JOURNAL_SUFFIX))) {
       const [id, file] = [name.slice(0, -JOURNAL_SUFFIX.length), new JournalFile(join(root, name))]
       this.#add(id, file)
-      journals.push({ id, writtenAtMs: file.writtenAtMs, close: () => file.close(), ...(await this.#replay(file)) })
+      journals.push({
+        id,
+        writtenAtMs: file.writtenAtMs,
+        close: () => this.#close(file),
+        ...(await this.#replay(file, present)),
+      })
     }
     const takeovers: Takeover[] = []
     for (const name of names.filter((one) => one.startsWith(`${RUNNER_NAME}.`))) {
@@ -144,13 +160,21 @@ export class Journals {
     })
   }
 
-  async #replay(file: JournalFile): Promise<Pick<RecoveredJournal, 'unsettled' | 'inDoubt'>> {
+  async #replay(
+    file: JournalFile,
+    names: ReadonlySet<string>,
+  ): Promise<Pick<RecoveredJournal, 'unsettled' | 'inDoubt'>> {
     const header = file.isClosed ? undefined : file.readHeader()
     if (!header) return { unsettled: [], inDoubt: new Map() }
     const [claims, outcomes] = [new Map<number, number>(), new Map<number, JournaledOutcome>()]
+    const copied = new Set<UnitId>()
     for (const record of file.replay()) {
       if (record.type === 'claim') for (const element of record.elements) claims.set(element, record.range)
-      if (record.type === 'exit') outcomes.set(record.element, record.outcome)
+      if (record.type === 'exit') {
+        outcomes.set(record.element, record.outcome)
+        const unitId = unitIdOf(elementIdOf(submittedIdOf(header.order.jobId), record.element), 1, 0)
+        if (names.has(unitId + COPY_SUFFIX)) copied.add(unitId)
+      }
       for (const element of record.type === 'settled' ? record.elements : []) {
         claims.delete(element)
         outcomes.delete(element)
@@ -159,7 +183,11 @@ export class Journals {
     await file.sync().finally(() => file.release())
     const unsettled = [...outcomes].map(([index, outcome]) => ({ order: elementOrderOf(header.order, index), outcome }))
     // An element that cannot be extracted, as on a full disk, stays readable for as long as its journal.
-    for (const { order } of unsettled) this.#attempt(order.unitId, () => this.#extractAsUnit(order.unitId))
+    for (const unitId of new Set([...copied, ...unsettled.map(({ order }) => order.unitId)]))
+      this.#attempt(unitId, () => {
+        if (copied.has(unitId)) this.#removeIfTruncated(unitId)
+        this.#extractAsUnit(unitId, file)
+      })
     // Within one boot, the runners' requests show every start. They are not synced.
     const inDoubt = header.bootId === BOOT_ID ? [] : [...claims.keys()].filter((element) => !outcomes.has(element))
     return { unsettled, inDoubt: Map.groupBy(inDoubt, (element) => claims.get(element)!) }
@@ -182,8 +210,31 @@ export class Journals {
     }
   }
 
-  #extractAsUnit(unitId: UnitId): UnitDirectory {
-    return this.#extract(unitId, join(this.#host.root, `${unitId}.00000000`))
+  async #close(file: JournalFile): Promise<void> {
+    const flushes = [...(this.#copiedOut.get(file) ?? [])].map(async ([unit, directory]) => {
+      const order = directory.readOrder()?.order
+      if (!order) return
+      await flushUnit(order, directory, this.#flusher).catch((cause: unknown) =>
+        this.#host.log.warn({ unit, cause }, 'failed to flush the results of a unit'),
+      )
+    })
+    this.#copiedOut.delete(file)
+    await Promise.all(flushes)
+    await file.close()
+  }
+
+  /** Removes an element's directory if a power cut may have damaged it, unless others were merged into it. */
+  #removeIfTruncated(unitId: UnitId): void {
+    const directory = new UnitDirectory(join(this.#host.root, unitId + COPY_SUFFIX))
+    const isSuspect = !directory.readOrder() || mayBeTruncated(directory)
+    if (isSuspect && !holdsMergedElements(unitId, directory.path)) directory.remove()
+  }
+
+  #extractAsUnit(unitId: UnitId, file: JournalFile): UnitDirectory {
+    const directory = this.#extract(unitId, join(this.#host.root, unitId + COPY_SUFFIX))
+    const copies = this.#copiedOut.get(file) ?? new Map<UnitId, UnitDirectory>()
+    this.#copiedOut.set(file, copies.set(unitId, directory))
+    return directory
   }
 
   #extract(unitId: UnitId, path: string): UnitDirectory {

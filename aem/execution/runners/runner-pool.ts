@@ -22,7 +22,8 @@ interface RunnerPoolHost extends RunnerHost {
   /** Gives an ended element a directory like that of any other unit. */
   extract(unitId: UnitId): void
   onRecorded(record: ExitRecord, data: readonly Uint8Array[]): void
-  onClosed(): void
+  /** Closes the journal's file. */
+  close(): Promise<void>
 }
 
 /** The runners of one range session, and its journal while that is being written. */
@@ -96,8 +97,7 @@ export class RunnerPool implements RangeJournal, RunnerOwner {
 
   async close(): Promise<void> {
     this.stop()
-    this.#host.onClosed()
-    await this.#file.close()
+    await this.#host.close()
   }
 
   /** Lets all runners exit after their current elements. */

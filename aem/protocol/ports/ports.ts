@@ -61,7 +61,7 @@ export interface WorkerPorts extends CommonPorts {
   readonly saver: Saver
   /** Copies units' outputs to volumes. Undefined if this node does not run the file plugin. */
   readonly publisher: Publisher | undefined
-  /** Records and backs up a unit's results before its exit is reported. It is idempotent and never rejects. */
+  /** Records, flushes and backs up a unit's results before its exit is reported. It is idempotent and never rejects. */
   readonly keepResults: ((order: UnitOrder) => Promise<void>) | undefined
   /**
    * Stores a unit's results on another node or rejects, and returns whether they are complete. Undefined unless this

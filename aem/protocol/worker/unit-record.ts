@@ -158,9 +158,13 @@ export class UnitRecord {
   async #write(added: readonly UnitEvent[]): Promise<void> {
     const events = [...this.#deferred, ...added]
     this.#journal?.detach(this.id)
+    // The log must not get an exit before the element's output and results are durable.
+    const hadEnded = this.#journal?.outcomeOf(this.id) !== undefined
+    if (hadEnded) await this.#journal?.sync()
     if (events.length > 0) await this.#store.append(this.id, events)
-    // The unit may have been launched during the write.
+    // The unit may have been launched, and may even have ended, during the write.
     this.#journal?.detach(this.id)
+    if (!hadEnded && this.#journal?.outcomeOf(this.id)) await this.#journal.sync()
     this.#journal?.settle([this.id])
     this.defer([])
   }

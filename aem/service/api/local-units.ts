@@ -1,7 +1,16 @@
 import { toWebStream } from '../../../lib/common/streams/index.ts'
 import type { GridFiles } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { listOutputs, openOutput, readOutput, redirectVariables, requireKept, UnitLog } from '../../execution/index.ts'
+import {
+  listOutputs,
+  mayBeTruncated,
+  openOutput,
+  readOutput,
+  redirectVariables,
+  requireKept,
+  SandboxResults,
+  UnitLog,
+} from '../../execution/index.ts'
 import type { UnitId, UnitWait } from '../../protocol/index.ts'
 import { isDiskFull } from '../full-disk.ts'
 import { decodeStatement, type Attachable, type OutputFiles, type OutputQuery } from '../http/index.ts'
@@ -52,6 +61,9 @@ export class LocalUnitApi {
     const rest = launcher.journals?.find(unitId)?.logs[query.stream].subarray(query.from)
     if (rest && rest.length <= (query.backlog ?? Infinity)) return ReadableStream.from(rest.length > 0 ? [rest] : [])
     const [directory, order] = [launcher.directoryOf(unitId), launcher.orderOf(unitId)]
+    // An empty log is not believed if the results beside it are damaged, in which case listing them throws.
+    if (order && directory.isEmpty(query.stream) && mayBeTruncated(directory))
+      await new SandboxResults(order, directory).entries()
     const file = directory.stream(query.stream)
     if (order && query.backlog !== undefined)
       requireWithin(new UnitLog(order, directory, query.stream), query.from, query.backlog)

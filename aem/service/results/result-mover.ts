@@ -96,8 +96,15 @@ export class ResultMover {
     const { launcher } = this.#dependencies
     const journaled = launcher.journals?.unitsIn(unitId)
     if (journaled) return [...journaled]
-    if (!launcher.orderOf(unitId)) return []
-    return unitId.includes('_') ? [unitId, ...listMergedElements(unitId, launcher.directoryOf(unitId).path)] : [unitId]
+    const merged = (): UnitId[] =>
+      unitId.includes('_') ? listMergedElements(unitId, launcher.directoryOf(unitId).path) : []
+    try {
+      return launcher.orderOf(unitId) ? [unitId, ...merged()] : []
+    } catch (thrown) {
+      // A power cut has damaged the unit's order, without which nothing of it can be served.
+      if (asRoostError(thrown).code === 'UNIT_NOT_FOUND') return merged()
+      throw thrown
+    }
   }
 
   async #listFinished(): Promise<UnitId[]> {
@@ -173,7 +180,12 @@ export class ResultMover {
     const { launcher, sender } = this.#dependencies
     const order = launcher.orderOf(unitId)
     if (!order || (sender.isBackedUp(unitId) && (await this.#hasCopy(unitId)))) return
-    const backup = await packUnit(order, launcher, WHOLE_BYTES)
+    const backup = await packUnit(order, launcher, WHOLE_BYTES).catch(async (thrown: unknown) => {
+      // If the files here are damaged, an earlier backup is the best copy.
+      if (asRoostError(thrown).code === 'UNIT_NOT_FOUND' && (await this.#hasCopy(unitId))) return undefined
+      throw thrown
+    })
+    if (!backup) return
     await sender.sendNow(order, backup).catch((thrown: unknown) => {
       if (!mayDisplace) throw thrown
       return sender.sendNow(order, backup, { isLastResort: true })

@@ -1,9 +1,10 @@
 import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { decode } from 'cborg'
+import { Flusher } from '../../../lib/common/disk/index.ts'
 import type { Caller, Host } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { discardBaseline, hasBaseline, sealResults, type UnitDirectory } from '../../execution/index.ts'
+import { discardBaseline, flushUnit, hasBaseline, sealResults, type UnitDirectory } from '../../execution/index.ts'
 import { KEEP_MS, submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 import type { ApiDependencies, ApiRequest } from '../api/index.ts'
 import { backupStatusSchema, boundedJson } from '../http/index.ts'
@@ -33,6 +34,7 @@ const LENT_DISK_SHARE = 0.1
 /** How long a client waits for backups that are still under way. */
 const FLUSH_MS = 20_000
 const STATUS_BYTES_MAX = 1_024
+const BACKUP_FAILED = 'failed to back up the results of a unit'
 
 export interface ResultServiceDependencies
   extends
@@ -59,6 +61,7 @@ export class ResultService {
   readonly #copies: OutputCopies
   readonly #lost: LostResults
   readonly #eviction: ResultEviction
+  readonly #flusher = new Flusher()
   /** The only copies that a lowered disk limit has no room for. */
   #excess = new Map<UnitId, StoredBackup>()
 
@@ -159,18 +162,25 @@ export class ResultService {
     this.#dependencies.host.log.warn({ unit, node }, 'deleting the only copy of results, which no machine has room for')
   }
 
-  /** Records and backs up what a unit wrote. Never rejects, because a failure here must not change the unit's outcome. */
+  /**
+   * Records, flushes and backs up what a unit wrote. Never rejects, because a failure here must not change the unit's
+   * outcome. An element in a journal is flushed with its batch of outcomes.
+   */
   async keep(order: UnitOrder): Promise<void> {
     const { host, launcher, backupBytes, requiresBackup } = this.#dependencies
+    const warn = (message: string) => (error: unknown) => host.log.warn({ unit: order.unitId, error }, message)
     try {
       const directory = launcher.journals?.find(order.unitId) ? undefined : launcher.directoryOf(order.unitId)
       if (directory && hasBaseline(directory)) {
         await sealResults(directory)
         if (!order.checkpoint) discardBaseline(directory)
       }
-      if (backupBytes > 0 && !requiresBackup) await this.#sender.send(order)
+      await Promise.all([
+        directory && flushUnit(order, directory, this.#flusher).catch(warn('failed to flush the results of a unit')),
+        backupBytes > 0 && !requiresBackup && this.#sender.send(order).catch(warn(BACKUP_FAILED)),
+      ])
     } catch (error) {
-      host.log.warn({ unit: order.unitId, error }, 'failed to back up the results of a unit')
+      warn(BACKUP_FAILED)(error)
     }
   }
 
@@ -193,7 +203,7 @@ export class ResultService {
         if (slice.isOver) await slice.next()
       }
     } catch (error) {
-      host.log.warn({ unit: unitId, error }, 'failed to back up the results of a unit')
+      host.log.warn({ unit: unitId, error }, BACKUP_FAILED)
     }
   }
 

@@ -3,11 +3,13 @@ import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { decode } from 'cborg'
 import { expect, onTestFinished, test } from 'vitest'
+import { damagedResults } from '../../../../aem/execution/results/damage.ts'
 import { JournaledElement } from '../../../../aem/execution/runners/journaled-element.ts'
 import { BackupFinder } from '../../../../aem/service/results/backup-finder.ts'
 import { BackupHandover, handoverPart } from '../../../../aem/service/results/backup-handover.ts'
 import { BackupSender } from '../../../../aem/service/results/backup-sender.ts'
 import { BackupStore } from '../../../../aem/service/results/backup-store.ts'
+import { RECEIPT_CONTEXT } from '../../../../aem/service/results/receipts.ts'
 import { ResultMover } from '../../../../aem/service/results/result-mover.ts'
 import type { PeerId } from '../../../../overlay/index.ts'
 import { ManualEnv, peerIds } from '../../../overlay/descriptor/manual-env.ts'
@@ -74,7 +76,7 @@ function setUp(full: readonly PeerId[] = []) {
     const held = await Promise.all(grid.up.map((id) => nodes.get(id)!.handover.listOnlyCopies()))
     return grid.up.filter((_, at) => held[at]!.length > 0)
   }
-  return { grid, nodes, move, leave, holders }
+  return { grid, nodes, element, move, leave, holders }
 }
 
 interface Parts {
@@ -113,4 +115,14 @@ test('second copies wait until no unit is left that needs room for its first', a
   grid.running = []
   await move(worker)
   expect(await holders()).toHaveLength(2)
+})
+
+test('damaged results do not keep their worker from leaving if they have a backup', async () => {
+  const { nodes, element, move, holders } = setUp()
+  const part = { unitId: UNIT, totalBytes: 1, offset: 0, data: Buffer.from('x') }
+  const receipt = new ManualEnv(worker).crypto.sign(RECEIPT_CONTEXT, [JOB, others[0]!])
+  await nodes.get(others[0]!)!.store.put(worker, { keepMs: 1_000, parts: [{ ...part, receipt }] })
+  element.entries = () => Promise.reject(damagedResults('its list of results is unreadable'))
+  await move(worker)
+  expect(await holders()).toEqual([others[0]])
 })

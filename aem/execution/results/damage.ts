@@ -1,0 +1,33 @@
+import { existsSync, lstatSync } from 'node:fs'
+import { join } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
+import type { ResultEntry } from '../../data/results/index.ts'
+import type { UnitDirectory } from '../unit-directory.ts'
+import type { Sandbox } from './baseline.ts'
+
+/** The empty file that says that everything a unit wrote is on disk (durability.ts). */
+export const FLUSHED = 'flushed'
+
+export function isFlushed({ path }: Sandbox): boolean {
+  return existsSync(join(path, FLUSHED))
+}
+
+/** Returns whether the machine has restarted without a flush of the unit, so that its files may be truncated. */
+export function mayBeTruncated(directory: UnitDirectory): boolean {
+  return !isFlushed(directory) && directory.readOrder()?.isFromThisBoot === false
+}
+
+/** Throws if a listed file is missing or is shorter than its entry says. */
+export function requireWhole({ work }: Sandbox, entry: ResultEntry): void {
+  if (entry.type !== 'file') return
+  const bytes = lstatSync(join(work, entry.name), { throwIfNoEntry: false })?.size
+  if (bytes === undefined || bytes < entry.bytes) throw damagedResults(`${JSON.stringify(entry.name)} is truncated`)
+}
+
+/** Creates the error for a damaged copy. Its code makes readers of every release turn to the unit's backup. */
+export function damagedResults(what: string, cause?: unknown): RoostError {
+  return new RoostError('UNIT_NOT_FOUND', `the unit's files on its node are damaged, as by a power cut: ${what}`, {
+    hint: 'run the job again with `roost rerun JOB`',
+    cause,
+  })
+}
