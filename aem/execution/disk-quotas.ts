@@ -2,12 +2,14 @@ import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { setTimeout as pause } from 'node:timers/promises'
 import { spawnClean } from './system/index.ts'
+import type { UnitDirectory } from './unit-directory.ts'
 import type { Unit } from './unit.ts'
+import { UnlinkedFiles } from './unlinked-files.ts'
 
 /**
- * Enforces disk limits by running du(1) on each sandbox and its `tmp`, one unit at a time. Kernel quotas would need
- * root and a prepared file system. Polling detects overruns late, so a unit is checked again as soon as it could have
- * filled its quota.
+ * Enforces disk limits by running du(1) on each sandbox and its `tmp`, and adding the unit's unlinked files, one unit at
+ * a time. Kernel quotas would need root and a prepared file system. Polling detects overruns late, so a unit is checked
+ * again as soon as it could have filled its quota.
  */
 export class DiskQuotas {
   readonly #nodeBytesMax: number
@@ -25,13 +27,15 @@ export class DiskQuotas {
   async sample(running: readonly Unit[], onOverQuota: (unit: Unit, quotaBytes: number) => void): Promise<void> {
     if (this.#isSampling) return
     this.#isSampling = true
+    let unlinked: UnlinkedFiles | undefined
     try {
       for (const unit of running) {
         const quotaBytes = Math.min(unit.order.limits.diskBytes ?? Infinity, this.#nodeBytesMax)
         if (quotaBytes === Infinity || unit.order.attached || !this.#isDue(unit)) continue
         // A runner may have moved on to another element by the end of the measurement.
         const { unitId } = unit.order
-        const looking = this.#isOverQuota(unit, quotaBytes).then(
+        unlinked ??= new UnlinkedFiles(running.flatMap(({ directory }) => directory ?? []))
+        const looking = this.#isOverQuota(unit, quotaBytes, unlinked).then(
           (isOverQuota) => isOverQuota && unit.order.unitId === unitId && onOverQuota(unit, quotaBytes),
         )
         await Promise.race([looking, pause(this.#turnMs, undefined, { ref: false })])
@@ -45,11 +49,10 @@ export class DiskQuotas {
     return unit.state === 'running' && performance.now() >= (this.#dueMs.get(unit) ?? 0)
   }
 
-  async #isOverQuota(unit: Unit, quotaBytes: number): Promise<boolean> {
+  async #isOverQuota(unit: Unit, quotaBytes: number, unlinked: UnlinkedFiles): Promise<boolean> {
     const beganMs = performance.now()
     this.#dueMs.set(unit, Infinity)
-    const { work, sandboxParents, tmp } = unit.directory!
-    const counting = bytesIn([sandboxParents.at(-1) ?? work, tmp]).finally(() => this.#dueMs.delete(unit))
+    const counting = bytesOfUnit(unit.directory!, unlinked).finally(() => this.#dueMs.delete(unit))
     const leftBytes = quotaBytes - (await counting)
     const tookMs = performance.now() - beganMs
     const fullInMs = Math.min(leftBytes / WRITTEN_BYTES_PER_MS, SAMPLE_GAP_MS_MAX)
@@ -68,6 +71,13 @@ const SAMPLE_SHARE_MAX = 0.05
  * sandbox cannot escape its quota.
  */
 const TURN_MS = 60_000
+
+async function bytesOfUnit(directory: UnitDirectory, unlinked: UnlinkedFiles): Promise<number> {
+  const { work, sandboxParents, tmp } = directory
+  // In this order, a file that is unlinked meanwhile is not counted twice.
+  const unlinkedBytes = await unlinked.bytesOf(directory)
+  return unlinkedBytes + (await bytesIn([sandboxParents.at(-1) ?? work, tmp]))
+}
 
 /** Sums allocated blocks, counting each once. Ignores holes, link targets, and unreadable or vanished files. */
 export async function bytesIn(directories: readonly string[]): Promise<number> {

@@ -70,6 +70,7 @@ export {
 export { CgroupPool, OuterGroup } from './cgroup/index.ts'
 export { MemoryGauge } from './metering/index.ts'
 export { sizesBelow } from './disk-quotas.ts'
+export { UnlinkedFiles } from './unlinked-files.ts'
 export { LENT_MEMORY_EXHAUSTED } from './kernel-kills.ts'
 export {
   CpuAffinity,

@@ -154,6 +154,7 @@ export const OUT_OF_REACH: readonly (readonly [place: string, test: string | und
   ['aem/data/folders/transfer.ts MISSING_COUNT_MAX', undefined],
   ['aem/data/results/entries.ts ENTRIES_COUNT_MAX', undefined],
   ['aem/execution/resume/moment.ts BUSY_COUNT_MAX', undefined],
+  ['aem/execution/unlinked-files.ts DESCRIPTORS_COUNT_MAX', undefined],
   ['aem/execution/runners/journal-file.ts PAGE_COUNT', undefined],
   ['aem/execution/runners/runner-pool.ts JOURNAL_BYTES_MAX', undefined],
   ['aem/service/results/backup-receiver.ts ARRIVALS_COUNT_MAX', undefined],

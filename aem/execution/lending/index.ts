@@ -1,5 +1,5 @@
 export { CpuAffinity } from './cpu-affinity.ts'
-export { findLentProcesses, processesOfUnits } from './lent-processes.ts'
+export { findLentProcesses, processesOfUnits, type RunningDirectory } from './lent-processes.ts'
 export { OwnerCpuMeter } from './owner-cpu.ts'
 export { GuestPriority } from './guest-priority.ts'
 export { OwnerIdleMeter } from './owner-idle.ts'

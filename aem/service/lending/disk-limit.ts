@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import { holdsMergedElements, sizesBelow, UnitDirectory } from '../../execution/index.ts'
+import { holdsMergedElements, sizesBelow, UnitDirectory, UnlinkedFiles } from '../../execution/index.ts'
 import type { UnitId } from '../../protocol/index.ts'
 import type { EvictionState } from '../../data/results/index.ts'
 
@@ -38,12 +38,16 @@ export interface DiskUse {
   readonly softwareBytes: number
 }
 
-/** Measures the job plugin's files. Near the limit, it first empties the caches. */
-export async function measureDisk(dependencies: DiskLimitDependencies, limitBytes: number): Promise<DiskUse> {
-  const use = await measure(dependencies, limitBytes)
+/** Measures the job plugin's files, and those that running units have unlinked. Near the limit, it first empties the caches. */
+export async function measureDisk(
+  dependencies: DiskLimitDependencies,
+  limitBytes: number,
+  running: readonly UnitDirectory[] = [],
+): Promise<DiskUse> {
+  const use = await measure(dependencies, limitBytes, running)
   if (use.totalBytes <= CACHES_SHARE * limitBytes) return use
   await dependencies.clearCaches()
-  const cleared = await measure(dependencies, limitBytes)
+  const cleared = await measure(dependencies, limitBytes, running)
   const wantedBytes = cleared.totalBytes - CACHES_SHARE * limitBytes
   if (wantedBytes <= 0) return cleared
   // A cache that is in use is worth more than a sandbox with a backup, which is deleted next.
@@ -52,7 +56,7 @@ export async function measureDisk(dependencies: DiskLimitDependencies, limitByte
   )
   const neededBytes = backedUp.reduce((sum, [, bytes]) => sum - bytes, cleared.totalBytes - limitBytes)
   await dependencies.shrinkMemberCaches?.(wantedBytes, neededBytes)
-  return measure(dependencies, limitBytes)
+  return measure(dependencies, limitBytes, running)
 }
 
 /**
@@ -134,9 +138,17 @@ export async function discardFinished(
   return bytes
 }
 
-async function measure({ dataDir, copiesInTransit }: DiskLimitDependencies, limitBytes: number): Promise<DiskUse> {
+async function measure(
+  { dataDir, copiesInTransit }: DiskLimitDependencies,
+  limitBytes: number,
+  running: readonly UnitDirectory[],
+): Promise<DiskUse> {
   const inTransitBefore = copiesInTransit?.() ?? []
-  const sizes = await sizesBelow(dataDir, 2)
+  // In this order, a file that is unlinked meanwhile is not counted twice.
+  const unlinked = await measureUnlinked(running)
+  const sizes = new Map(await sizesBelow(dataDir, 2))
+  for (const [path, bytes] of unlinked)
+    for (const counted of [path, dataDir]) sizes.set(counted, (sizes.get(counted) ?? 0) + bytes)
   const inTransit = new Set([...inTransitBefore, ...(copiesInTransit?.() ?? [])])
   const listed = await Promise.all(
     ['units', 'batch'].map((name) => UnitDirectory.list(join(dataDir, name)).catch(() => [])),
@@ -164,4 +176,13 @@ async function measure({ dataDir, copiesInTransit }: DiskLimitDependencies, limi
     softwareBytes: SOFTWARE_CACHES.reduce((sum, name) => sum + (sizes.get(join(dataDir, name)) ?? 0), 0),
     unitsBytesMax: [...units.values()].reduce((sum, bytes) => sum + bytes, limitBytes - totalBytes),
   }
+}
+
+/** Returns the size of each unit's unlinked files, by the path of its directory. */
+async function measureUnlinked(running: readonly UnitDirectory[]): Promise<ReadonlyMap<string, number>> {
+  const sizes = new Map<string, number>()
+  if (running.length === 0) return sizes
+  const unlinked = new UnlinkedFiles(running)
+  for (const directory of running) sizes.set(directory.path, await unlinked.bytesOf(directory))
+  return sizes
 }

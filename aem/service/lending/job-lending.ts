@@ -364,8 +364,10 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     if (limitBytes === Infinity) return
     const isIdle = this.#units().length === 0
     if (isIdle && performance.now() - this.#diskMeasuredMs < IDLE_DISK_MS) return
-    if (isIdle) this.#diskMeasuredMs = performance.now()
-    const use = await measureDisk(this.#dependencies, limitBytes)
+    // The end of the last unit frees its unlinked files, so a measurement follows at once.
+    this.#diskMeasuredMs = isIdle ? performance.now() : -Infinity
+    const directories = this.#units().map(({ directory }) => directory)
+    const use = await measureDisk(this.#dependencies, limitBytes, directories)
     if (limits !== lending.limits || lending.jobs !== this) return
     const running = this.#units().map(({ order }) => order.unitId)
     const shed = [...this.#shedForDisk.values()].filter((id) => use.units.has(id) && !this.#hasSucceeded(id))

@@ -1,10 +1,12 @@
 import { randomBytes } from 'node:crypto'
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { DiskQuotas } from '../../../aem/execution/disk-quotas.ts'
 import { UnitDirectory } from '../../../aem/execution/unit-directory.ts'
 import type { Unit } from '../../../aem/execution/unit.ts'
+import { UnlinkedFiles } from '../../../aem/execution/unlinked-files.ts'
+import { measureDisk } from '../../../aem/service/lending/disk-limit.ts'
 import { orderFor, run, startLauncher, temporaryDirectory } from './fixture.ts'
 
 const MIB = 2 ** 20
@@ -58,6 +60,38 @@ test('finishes a slow measurement and does not start it twice', async () => {
   writeFileSync(gate, '')
   expect(await beyond.promise).toBe(unit)
   expect(readFileSync(runs, 'utf8')).toBe('\n')
+})
+
+test('counts files that are open but unlinked', async () => {
+  const script = `exec 3>a 4>"$TMPDIR/b"; rm a "$TMPDIR/b"; for fd in 3 4; do head -c ${2 * MIB} /dev/urandom >&$fd; done`
+  expect(await run(startLauncher(), orderFor(`${script}; sleep 20`, { limits }))).toEqual(OVER)
+})
+
+test('counts an unlinked file once, and not if it has another name or is in memory', async () => {
+  const started = startLauncher()
+  const unlinked = (fd: number, path: string, mebibytes: number): string =>
+    `exec ${fd}>"${path}"; rm "${path}"; head -c ${mebibytes * MIB} /dev/urandom >&${fd}`
+  const script = [
+    unlinked(3, 'a', 2),
+    'exec 4>&3',
+    'touch b; ln b c',
+    unlinked(5, 'b', 4),
+    unlinked(6, '/dev/shm/roost-$$', 8),
+  ]
+  const order = orderFor(`${script.join('; ')}; sleep 600 & touch ready; wait`)
+  await started.launcher.start(order)
+  const directory = started.launcher.directoryOf(order.unitId)
+  await expect.poll(() => existsSync(join(directory.work, 'ready'))).toBe(true)
+  const bytes = await new UnlinkedFiles([directory]).bytesOf(directory)
+  const dependencies = { dataDir: dirname(dirname(directory.path)) } as never
+  const [without, counted] = [
+    await measureDisk(dependencies, Infinity),
+    await measureDisk(dependencies, Infinity, [directory]),
+  ]
+  await started.launcher.signal(order.unitId, 'KILL')
+  await started.exitOf(order.unitId)
+  expect(Math.round(bytes / MIB)).toBe(2)
+  expect(Math.round((counted.totalBytes - without.totalBytes) / MIB)).toBe(2)
 })
 
 test('does not count holes, hard links or link targets', async () => {
