@@ -4,6 +4,7 @@ import type { LendingReport } from '../../lending/index.ts'
 import type { Flags } from '../action.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
+import { loadOutageFilter } from './old-departure.ts'
 import { refuseUnnamedDev } from './own-daemon.ts'
 
 /** `roost down`: stops the daemon. Local units keep running, and the daemon adopts them when it starts again. */
@@ -18,7 +19,9 @@ export async function down(session: Session, _operands: readonly string[], { han
     ({ resources }) => Boolean(resources['cores']?.used),
     () => false,
   )
-  const status = await stopDaemon(session.fetch, handOver ? '/shutdown?handOver=true' : '/shutdown')
+  const isOutage = await loadOutageFilter(session)
+  const stopped = await stopDaemon(session.fetch, handOver ? '/shutdown?handOver=true' : '/shutdown')
+  const status = { ...stopped, unavailable: stopped.unavailable.filter(isOutage) }
   session.output.document({ id: status.id, name: status.name, pid: status.pid, unavailable: status.unavailable })
   session.output.line(`${status.name} is down`)
   if (hasJobs)
