@@ -26,10 +26,12 @@ export async function uninstall(session: Session, _args: readonly string[], flag
   const stopped = daemons.filter(({ status }) => status).map(({ dataDir }) => dataDir)
   const units = daemons.flatMap(({ service }) => (service ? services.managerOf(service).paths(service) : []))
   const deleted = [...units, ...setup.map(({ path }) => path), ...paths]
+  // A dry run shows the plan even if it cannot be carried out yet.
+  if (!flags['dryRun']) requireRemovable(removal, session.host.env)
   for (const dataDir of stopped) output.line(`stop   the daemon of ${dataDir}`)
-  for (const path of deleted) output.line(`delete ${path}`)
-  for (const { path, reason } of kept) output.line(`keep   ${path}: ${reason}`)
-  requireRemovable(removal, session.host.env)
+  for (const path of abbreviate(deleted)) output.line(`delete ${path}`)
+  for (const line of abbreviate(kept.map(({ path, reason }) => `${path}: ${reason}`))) output.line(`keep   ${line}`)
+  if (flags['dryRun']) requireRemovable(removal, session.host.env)
   const isChanged = stopped.length + deleted.length > 0 && !flags['dryRun']
   if (isChanged) {
     await confirmChanges(session, flags)
@@ -37,6 +39,11 @@ export async function uninstall(session: Session, _args: readonly string[], flag
   }
   output.document({ stopped, deleted, kept, isChanged })
   if (!flags['dryRun']) output.line(isChanged ? 'made these changes' : 'there is nothing to remove')
+}
+
+/** Shows the man pages of all commands as one pattern. */
+function abbreviate(lines: readonly string[]): Set<string> {
+  return new Set(lines.map((line) => line.replace(/\/man1\/roost-[^/]*\.1\.gz/, '/man1/roost-*.1.gz')))
 }
 
 function requireRemovable({ daemons, paths }: Removal, env: Session['host']['env']): void {
