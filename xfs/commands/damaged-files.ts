@@ -45,17 +45,18 @@ async function readVisible<Page>(listing: AsyncIterable<Page>): Promise<Page[]> 
   return pages
 }
 
+/** Counts the damaged files. The listing is current, while the health dates from the last repair round. */
+function countDamaged({ damaged }: VolumeHealth, listed: readonly string[]): number {
+  return Math.max(listed.length, damaged ? damaged.filesCount + damaged.snapshotFilesCount : 0)
+}
+
 /** Prints the damaged files, and throws if there are any. */
 export function reportDamage(output: CommandContext['output'], volumes: readonly VolumeDamage[]): void {
   const problems: string[] = []
-  for (const {
-    name,
-    health: { damaged },
-    damagedFiles = [],
-  } of volumes) {
-    if (!damaged) continue
+  for (const { name, health, damagedFiles = [] } of volumes) {
+    if (!health.damaged) continue
     for (const path of damagedFiles) output.line(`damaged: ${name}:${printableLine(path)}`)
-    const count = damaged.filesCount + damaged.snapshotFilesCount
+    const count = countDamaged(health, damagedFiles)
     const hidden = count > damagedFiles.length ? `, of which you can list ${damagedFiles.length}` : ''
     problems.push(`volume ${name} has ${countText(count, 'damaged file')}${hidden}`)
   }
@@ -70,7 +71,8 @@ export async function nameDamaged(context: CommandContext, check: PluginCheck): 
   const volume = /^volume (\S+)$/.exec(check.name)?.[1]
   if (volume === undefined) return undefined
   const grid = new GridFiles(context)
-  const paths = await listDamaged(grid, volume, await grid.get(`/volumes/${volume}/health`))
+  const health = await grid.get<VolumeHealth>(`/volumes/${volume}/health`)
+  const paths = await listDamaged(grid, volume, health)
   if (!paths?.length) return undefined
-  return `${check.detail}: ${paths.slice(0, NAMED_COUNT_MAX).join(', ')}${paths.length > NAMED_COUNT_MAX ? ', ...' : ''}`
+  return `${countText(countDamaged(health, paths), 'file is', 'files are')} damaged: ${paths.slice(0, NAMED_COUNT_MAX).join(', ')}${paths.length > NAMED_COUNT_MAX ? ', ...' : ''}`
 }
