@@ -148,8 +148,9 @@ export class DaemonCore implements Core {
   }
 
   outages(): ReturnType<Core['outages']> {
-    const { groups, discovery, plugins, link } = this.#parts
-    if (link.isTurnedAway) return Promise.resolve([])
+    const { groups, discovery, plugins, link, vo, network } = this.#parts
+    // To a machine that is no longer in the grid, all others seem to be down.
+    if (link.isTurnedAway || vo.roster.view.standingOf('node', network.self) === 'revoked') return Promise.resolve([])
     return listOutages({ groups, nodes: discovery, workload: plugins.service<Workload | undefined>('roost.workload') })
   }
 
