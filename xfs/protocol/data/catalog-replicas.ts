@@ -84,14 +84,14 @@ export async function waitForReplicas(
 }
 
 export interface CatalogReplicasContext {
-  readonly host: Pick<DataHost, 'nodes' | 'log'>
+  readonly host: Pick<DataHost, 'nodes' | 'log' | 'trust'>
   readonly placement: ReplicaPlacement
   readonly stores: Stores
 }
 
 /**
  * Makes at most one change to the replicas of a catalog that this node leads, and returns whether it did. Replicas
- * leave draining nodes, and go only to nodes that read the catalog's format.
+ * leave draining and revoked nodes, and go only to nodes that read the catalog's format.
  */
 export async function maintainCatalogReplicas(
   { host, placement, stores }: CatalogReplicasContext,
@@ -106,7 +106,7 @@ export async function maintainCatalogReplicas(
     replaceMs: REPLACE_MS,
     // A catalog can be of any size.
     catchUpMs: Infinity,
-    isUnfit: (peer) => draining.includes(peer) || excluded.includes(peer),
+    isUnfit: (peer) => draining.includes(peer) || excluded.includes(peer) || host.trust.isNodeRemoved?.(peer) === true,
     search: async () => (await stores.offers()).map(({ id }) => id),
     async confirm(candidates, { isOptional }) {
       // Any node is better than a dead one. A working replica moves only to a store with free space, which is not draining.

@@ -19,6 +19,16 @@ test('replaces a replica that died before the others restarted and is unknown to
   expect(catalogReplicasOf(grid)).not.toContain(gone)
 })
 
+test('replaces a revoked replica without waiting for it to return', async () => {
+  const { grid, simulation } = await VolumeFixture.begin()
+  const gone = catalogReplicasOf(grid).find((peer) => peer !== grid.ids[0])!
+  grid.crash(gone)
+  for (const { parts } of grid.daemons) Object.assign(parts.host.trust, { isNodeRemoved: (id: string) => id === gone })
+  await simulation.run(2 * 60_000)
+  expect(catalogReplicasOf(grid)).toHaveLength(3)
+  expect(catalogReplicasOf(grid)).not.toContain(gone)
+})
+
 test('moves the catalog off three draining replicas, including the leader', async () => {
   const fixture = await VolumeFixture.begin()
   const { grid, simulation } = fixture
