@@ -19,6 +19,7 @@ export function evacuationOf(
       await agent.evictUnitsOf(new Set(left.map(({ jobId }) => jobId)), 'its machine has left the grid')
       await Promise.all(left.map(({ unitId }) => launcher.signal(unitId, 'KILL')))
     },
+    describeOnlyCopies: (revoked) => mover.describeOnlyCopies(revoked),
     async moveResults(options) {
       const results = await mover.move(options)
       const saved = savedFiles.status(options)

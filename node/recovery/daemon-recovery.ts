@@ -5,13 +5,14 @@ import { checkRecovery } from './checks.ts'
 import { Leaving } from './leaving.ts'
 import { recoverGroups } from './rebuild.ts'
 import { resolveMachine, Retirement } from './retirement.ts'
+import { findRevocationLosses, type Finding, type Revocation } from './revocation.ts'
 import { discardSetAside, exportReplicas } from './set-aside.ts'
 import { GridSurvey, reportReplicas, type RecoveryDependencies } from './survey.ts'
 
 /** How many peers' requests may read replicas at once. Each can hold a whole catalog in memory. */
 const DESCRIBING_COUNT_MAX = 4
 
-/** Implements the routes behind `roost recover`, `roost leave` and `roost node rm`. */
+/** Implements the routes behind `roost recover`, `roost leave` and `roost node rm`, and checks revocations. */
 export class DaemonRecovery implements RecoverySurface {
   readonly leaving: Leaving
   readonly #parts: RecoveryDependencies
@@ -48,6 +49,10 @@ export class DaemonRecovery implements RecoverySurface {
     return new Retirement(this.#parts, node, this.#seenUp)
   }
 
+  findRevocationLosses(revocation: Revocation, report: (finding: Finding) => void, signal: AbortSignal): Promise<void> {
+    return findRevocationLosses(this.#parts, revocation, report, signal)
+  }
+
   /** Names groups for people. */
   titlesOf(groups: readonly { readonly kind: string; readonly name: string }[]): string[] {
     const survey = new GridSurvey(this.#parts)
@@ -66,7 +71,7 @@ export class DaemonRecovery implements RecoverySurface {
   }
 
   async replicas(query: ReplicasQuery): Promise<object> {
-    if (!query.describe) return reportReplicas(this.#parts, query)
+    if (!query.describe && !query.revoked) return reportReplicas(this.#parts, query)
     if (this.#describingCount >= DESCRIBING_COUNT_MAX)
       throw new RoostError('BUSY', 'too many replicas are being examined')
     this.#describingCount++

@@ -66,13 +66,15 @@ const nodeReportShape = shape.record({
   runningCount: shape.optional(shape.integer()),
   /** What that node has yet to do about job results, if it was asked. Older daemons do not move them. */
   results: shape.optional(shape.record({ pendingCount: shape.integer(), losses: texts, orphans: texts })),
+  /** The results that a revocation would lose, if the node was asked. Older daemons do not tell. */
+  onlyResults: shape.optional(texts),
 })
 type NodeReport = ShapeOf<typeof nodeReportShape>
 
 /** Describes this node's replicas, and the contents of those that the query names. It reveals no names of files or jobs. */
 export async function reportReplicas(
   { groups: { recovery }, network, nodes, workload }: RecoveryDependencies,
-  { describe = [], down = [], leaving, results }: ReplicasQuery,
+  { describe = [], down = [], leaving, results, revoked }: ReplicasQuery,
 ): Promise<NodeReport> {
   const replicas = await recovery.reports()
   const contents = []
@@ -91,7 +93,9 @@ export async function reportReplicas(
   const isRetiring = recovery.retiring.has(network.self)
   // This follows the count, so that the results of a unit that ends meanwhile are not missed.
   const moved = results && (await moveResults(workload(), { isDryRun: results === 'reset' || !isRetiring }))
+  const onlyResults = revoked && ((await workload()?.evacuation?.describeOnlyCopies?.(new Set(revoked))) ?? [])
   return {
+    ...(onlyResults && { onlyResults }),
     ...(moved && { results: moved }),
     ...(runningCount !== undefined && { runningCount }),
     replicas,
@@ -207,9 +211,13 @@ export class GridSurvey {
     return this.#parts.groups.recovery.hooksOf(id)?.inspector?.title(name, this.names) ?? `group ${group}`
   }
 
-  /** Returns the contents of replicas by id. Throws if one of their machines does not answer. */
-  async describe(replicas: readonly SurveyedReplica[], leaving?: PeerId): Promise<Map<string, GroupContents>> {
-    const down = [...this.names.keys()].filter((id) => !this.isUp(id))
+  /** Returns the contents of replicas by id, as if `cutOff` were down. Throws if one of their machines does not answer. */
+  async describe(
+    replicas: readonly SurveyedReplica[],
+    leaving?: PeerId,
+    cutOff: readonly PeerId[] = [],
+  ): Promise<Map<string, GroupContents>> {
+    const down = [...this.names.keys()].filter((id) => !this.isUp(id) || cutOff.includes(id))
     const described = new Map<string, GroupContents>()
     await Promise.all(
       [...Map.groupBy(replicas, ({ node }) => node)].map(async ([node, some]) => {
@@ -225,6 +233,15 @@ export class GridSurvey {
   /** Asks a machine about its units and results. Unlike a search, this works across cells. Empty without an answer. */
   workloadOn(node: PeerId, results: ReplicasQuery['results']): Promise<Pick<NodeReport, 'runningCount' | 'results'>> {
     return this.#ask(node, { leaving: node, results }, ASK_MS).catch(() => ({}))
+  }
+
+  /** Asks a machine which results a revocation of these machines and members would lose. Undefined without an answer. */
+  async onlyResultsOn(node: PeerId, revoked: PeerId[]): Promise<NodeReport['onlyResults']> {
+    if (!this.reports.has(node)) return undefined
+    return this.#ask(node, { revoked }, DESCRIBE_MS).then(
+      ({ onlyResults }) => onlyResults,
+      () => undefined,
+    )
   }
 
   async #visit(node: PeerId, timeoutMs: number): Promise<void> {

@@ -45,6 +45,8 @@ export interface Evacuation {
   killUnits(): Promise<void>
   /** Starts or continues copying the results of finished units to other nodes, and returns without waiting. */
   moveResults(options: { readonly isDryRun: boolean }): Promise<MovedResults>
+  /** Describes the results on this node that would be lost if these machines and members were revoked. */
+  describeOnlyCopies?(revoked: ReadonlySet<string>): Promise<readonly string[]>
 }
 
 export interface MovedResults {

@@ -61,16 +61,17 @@ export class BackupFinder {
     const hasGaps = await BackupFile.open(store.pathOf(own))
       .then((file) => file.hasGaps())
       .catch(() => false)
-    const [other] = hasGaps ? await this.#largest(node, unitId) : []
+    const [other] = hasGaps ? await this.largest(node, unitId) : []
     return other && other.bytes > own.bytes ? other.node : host.self
   }
 
   /** Lists the other reachable nodes that have the largest backup of a unit that ran on `node`. */
   async otherReplicasOf(node: PeerId, unitId: UnitId): Promise<PeerId[]> {
-    return (await this.#largest(node, unitId)).map((replica) => replica.node)
+    return (await this.largest(node, unitId)).map((replica) => replica.node)
   }
 
-  async #largest(node: PeerId, unitId: UnitId): Promise<readonly Replica[]> {
+  /** Lists the same nodes as `otherReplicasOf`, with the size of their backups. */
+  async largest(node: PeerId, unitId: UnitId): Promise<readonly Replica[]> {
     const jobId = submittedIdOf(unitId)
     const key = `${jobId} ${node}`
     const search =

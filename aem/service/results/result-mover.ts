@@ -9,11 +9,14 @@ import type { BackupFinder } from './backup-finder.ts'
 import type { BackupHandover } from './backup-handover.ts'
 import { cborRequest, ONLY_COPIES_COUNT_MAX, STALLED_MS } from './backup-offer.ts'
 import type { BackupSender } from './backup-sender.ts'
+import type { StoredBackup } from './backup-store.ts'
 
 const UNITS_AT_ONCE = 4
 /** How many nodes get a leaving node's results, so that they survive the loss of one. */
 const HOLDERS_COUNT = 2
 const JOBS_SHOWN_MAX = 5
+/** How long to search for backups before a revocation. After that, this node's own records decide. */
+const SEARCH_MS = 8_000
 /** Stands for no limit, and keeps sums of sizes exact. */
 const WHOLE_BYTES = 2 ** 50
 
@@ -81,6 +84,41 @@ export class ResultMover {
       losses: describeLoss(failed.filter(({ node }) => node === host.self)),
       orphans: describeLoss(failed.filter(({ node }) => node !== host.self)),
     }
+  }
+
+  /**
+   * Describes the results that no reachable node outside `revoked` has a whole backup of. It leaves out those of the
+   * members in `revoked`, and copies nothing.
+   */
+  async describeOnlyCopies(revoked: ReadonlySet<string>): Promise<string[]> {
+    const { host, launcher, sender, finder, handover } = this.#dependencies
+    const untilMs = performance.now() + SEARCH_MS
+    const sizesElsewhere = async (node: PeerId, unitId: UnitId): Promise<number[]> =>
+      (await finder.largest(node, unitId)).flatMap((replica) => (revoked.has(replica.node) ? [] : replica.bytes))
+    const isOwnSafe = async (unitId: UnitId): Promise<boolean> => {
+      const order = launcher.orderOf(unitId)
+      if (!order || revoked.has(order.owner)) return true
+      if (performance.now() > untilMs) return sender.isBackedUp(unitId)
+      const sizes = await sizesElsewhere(host.self, unitId)
+      if (sizes.length > 0 && sender.isBackedUp(unitId)) return true
+      // A backup may lack large files, and a restart forgets which are whole.
+      const whole = await packUnit(order, launcher, WHOLE_BYTES)
+      return whole.isEmpty || sizes.some((bytes) => bytes >= whole.bytes)
+    }
+    const isHeldSafe = async ({ node, unitId, bytes }: StoredBackup): Promise<boolean> =>
+      performance.now() <= untilMs && (await sizesElsewhere(node, unitId)).some((other) => other >= bytes)
+
+    const permits = new Semaphore(UNITS_AT_ONCE)
+    const unlessSafe = async (unitId: UnitId, isSafe: () => Promise<boolean>): Promise<UnitId[]> =>
+      // Results that cannot be checked count as lost.
+      (await permits.run(isSafe).catch(() => false)) ? [] : [unitId]
+    const [own, held] = await Promise.all([this.#listFinished(), handover.listOnlyCopies()])
+    finder.forget()
+    const lost = await Promise.all([
+      ...own.map((unitId) => unlessSafe(unitId, () => isOwnSafe(unitId))),
+      ...held.map((backup) => unlessSafe(backup.unitId, () => isHeldSafe(backup))),
+    ])
+    return describeResults(lost.flat())
   }
 
   /** Resolves once another node has confirmed that it will keep everything in a finished unit's directory. */
@@ -227,10 +265,17 @@ export class ResultMover {
 }
 
 function describeLoss(failed: readonly Move[]): string[] {
-  const reason = failed[0]?.failure
-  const jobs = [...new Set(failed.map(({ unitId }) => submittedIdOf(unitId)))]
+  return describeResults(
+    failed.map(({ unitId }) => unitId),
+    failed[0]?.failure,
+  )
+}
+
+function describeResults(unitIds: readonly UnitId[], reason?: string): string[] {
+  const jobs = [...new Set(unitIds.map((unitId) => submittedIdOf(unitId)))]
   if (jobs.length === 0) return []
   const more = jobs.length > JOBS_SHOWN_MAX ? ` and ${jobs.length - JOBS_SHOWN_MAX} more` : ''
   const names = jobs.slice(0, JOBS_SHOWN_MAX).join(', ') + more
-  return [`it has the only copy of results of ${names} (${reason}); their owners can save them with \`roost get\``]
+  const why = reason === undefined ? '' : ` (${reason})`
+  return [`it has the only copy of results of ${names}${why}; their owners can save them with \`roost get\``]
 }

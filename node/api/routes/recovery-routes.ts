@@ -56,6 +56,8 @@ const replicasQuerySchema = z.object({
   leaving: name.optional(),
   /** Has the leaving node report on its job results: `move` copies them if it is retiring, and `reset` forgets failures. */
   results: z.enum(['move', 'reset']).optional(),
+  /** Has the node report the results that would be lost if these machines and members were revoked. Nothing moves. */
+  revoked: z.array(name).max(100_000).optional(),
 })
 
 export type RecoveryReport = z.infer<typeof recoverySchema>

@@ -29,7 +29,10 @@ const revokeRequestSchema = z.object({
   targets: names.openapi({ description: 'Names or ids of members and nodes.' }),
   drainMs: z.int().min(0).max(CERTIFICATE_MS, 'expected at most 30 days').optional(),
   undo: z.boolean().optional().openapi({ description: 'Whether to invalidate everything that they ever signed.' }),
-  force: z.boolean().optional().openapi({ description: 'Whether to skip the check that no volume is lost.' }),
+  force: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'Whether to skip the check that no volume, file or job result is lost.' }),
 })
 const revokeSchema = z.object({
   revoked: z.array(named),

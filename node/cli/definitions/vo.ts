@@ -22,7 +22,7 @@ export function addMembershipCommands(
     .argument('<names...>', 'names or ids of members and nodes')
     .option('--drain <duration>', "let the members' running jobs continue for this long")
     .option('--cascade', 'also remove everyone whom they invited, and undo their admin actions')
-    .option('--force', 'revoke at once, even if a volume is lost with the machines')
+    .option('--force', 'revoke at once, without checking which files and results are lost with the machines')
     .action(run('revoke'))
   vo.command('handover')
     .description("give a member's volumes and jobs to another; the first can then no longer use the grid")

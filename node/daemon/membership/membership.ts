@@ -6,7 +6,7 @@ import {
   type RosterTicket,
   type RosterView,
 } from '../../../overlay/index.ts'
-import type { Caller, Member } from '../../../overlay/contract/index.ts'
+import type { Caller, Member, VolumeOwners } from '../../../overlay/contract/index.ts'
 import type {
   GroupRequest,
   MembersReport,
@@ -20,10 +20,11 @@ import type {
   VoSurface,
 } from '../../api/index.ts'
 import type { PluginHost } from '../../host/index.ts'
+import type { DaemonRecovery } from '../../recovery/index.ts'
 import type { Vo } from '../../vo/index.ts'
 import { permissionsOf } from './permissions.ts'
 import type { RosterLink } from './roster-link.ts'
-import { requireVolumesSurvive } from './volume-guard.ts'
+import { requireDataSurvives } from './revocation-guard.ts'
 import { keyFromPem } from '../../keys/index.ts'
 
 /** How many neighbours a change waits for, so that it survives the loss of this machine. */
@@ -35,6 +36,7 @@ export interface MembershipDependencies {
   readonly plugins: Pick<PluginHost, 'service'>
   readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
   readonly discovery: Pick<Discovery, 'get' | 'list'>
+  readonly recovery: () => Promise<DaemonRecovery>
   /** The name that the daemon's user gets on becoming a member. */
   readonly userName: string
 }
@@ -110,16 +112,14 @@ export class DaemonMembership implements VoSurface {
     { targets, force, ...options }: RevokeRequest,
     { isPreview }: { isPreview: boolean },
   ): Promise<RevokeReport> {
-    const { vo } = this.#parts
+    const { vo, plugins, recovery } = this.#parts
     const everyone = [...this.#people(), ...this.#nodes()]
     const keys = targets.map((target) => vo.members.resolveWithNodes(target, this.#nodes()).id)
     const before = this.#view
     const preview = (): RosterView => vo.admin.previewRevocation(keys, options)
     const warnings = this.#removalWarnings(keys)
-    if (!force)
-      warnings.push(
-        ...(await requireVolumesSurvive(this.#parts.plugins.service('roost.volume-owners'), before, preview())),
-      )
+    const owners = plugins.service<VolumeOwners>('roost.volume-owners')
+    if (!force) warnings.push(...(await requireDataSurvives({ owners, recovery }, before, preview())))
     if (!isPreview) {
       await vo.admin.revoke(keys, options)
       await this.#spread()

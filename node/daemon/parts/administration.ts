@@ -31,12 +31,13 @@ export async function startAdministration(earlier: Hosting, cleanups: AsyncDispo
   const sessions = new DaemonSessions({ vo, link, network, discovery, enrolment, guests })
   const reconnection = new Reconnection({ options, network, discovery, vo, addressBook, log })
   cleanups.defer(await reconnection.start())
-  const membership = new DaemonMembership({
+  const membership: DaemonMembership = new DaemonMembership({
     sessions,
     plugins,
     vo,
     link,
     discovery,
+    recovery: () => recovery(),
     userName: options.userName,
   })
   const recovery = lazyRecovery({

@@ -394,7 +394,7 @@ describe.skipIf(NO_OWNERS || !hasChromium)('the Files and People pages', () => {
     await untilDisabled('Revoke')
     await submit('Cancel')
     await button('Revoke bob-pc').click()
-    await see('These volumes would be lost: notes')
+    await see('these volumes would be lost with their catalog replicas: notes')
     await untilDisabled('Revoke')
     expect((await alice.ask('/vo/members')).nodes).toContainEqual(
       expect.objectContaining({ id: bob.id, state: 'active' }),

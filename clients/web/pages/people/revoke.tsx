@@ -21,7 +21,7 @@ interface RevokeDialogProps {
 }
 
 interface Preview extends RevokeReport {
-  readonly lostVolumes?: readonly string[]
+  readonly losses?: readonly string[]
 }
 
 /** Shows what a revocation would do before it is confirmed. The daemon repeats its checks when it revokes. */
@@ -35,8 +35,8 @@ export function RevokeDialog({ id, isMember, nameOf, onWarnings, onClose }: Revo
     load: (signal) => preview(request, signal),
     everyMs: 0,
   })
-  const lost = data?.lostVolumes?.join(', ')
-  // Consent covers only the volumes that were named when it was given.
+  const lost = data?.losses?.join('\n')
+  // Consent covers only the losses that were named when it was given.
   const force = lost !== undefined && accepted === lost
   const names = (some: RevokeReport['revoked']): string => some.map((one) => nameOf(one.id)).join(', ')
   const revoke = async (): Promise<void> => {
@@ -85,12 +85,16 @@ export function RevokeDialog({ id, isMember, nameOf, onWarnings, onClose }: Revo
       <Warnings warnings={data?.warnings} />
       {lost !== undefined && (
         <>
-          <Notice tone="danger" title={`These volumes would be lost: ${lost}`}>
-            They would no longer have a majority of their catalog replicas. Drain the machines first, or copy the files
-            out.
+          <Notice tone="danger" title="This would lose data">
+            <ul>
+              {data?.losses?.map((loss) => (
+                <li key={loss}>{loss}</li>
+              ))}
+            </ul>
+            To keep it, first remove the machines with <code>roost node rm</code>, which moves their data.
           </Notice>
           <Checkbox
-            label="Revoke anyway, and lose these volumes"
+            label="Revoke anyway, and lose this data"
             value={force}
             onChange={(isOn) => setAccepted(isOn ? lost : undefined)}
           />
@@ -106,8 +110,8 @@ async function preview(request: RevokeRequest, signal: AbortSignal): Promise<Pre
   try {
     return await ask(false)
   } catch (thrown) {
-    const lostVolumes = asApiError(thrown).data?.['lostIfForced'] as string[] | undefined
-    if (!lostVolumes) throw thrown
-    return { ...(await ask(true)), lostVolumes }
+    const losses = asApiError(thrown).data?.['losses'] as string[] | undefined
+    if (!losses) throw thrown
+    return { ...(await ask(true)), losses }
   }
 }

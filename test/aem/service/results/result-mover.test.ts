@@ -126,3 +126,17 @@ test('damaged results do not keep their worker from leaving if they have a backu
   await move(worker)
   expect(await holders()).toEqual([others[0]])
 })
+
+test('a revocation names the results that no remaining node has, unless their owner is revoked too', async () => {
+  const { nodes, leave, holders } = setUp()
+  const lostOn = (id: PeerId, ...revoked: PeerId[]) =>
+    nodes.get(id)!.mover.describeOnlyCopies(new Set([id, ...revoked]))
+  const named = [expect.stringContaining(`only copy of results of ${JOB};`)]
+  expect(await lostOn(worker)).toEqual(named)
+  expect(await lostOn(worker, others[0]!)).toEqual([])
+  await leave(worker)
+  expect(await lostOn(worker)).toEqual([])
+  const [one, other] = (await holders()) as [PeerId, PeerId]
+  expect(await lostOn(one)).toEqual([])
+  expect(await lostOn(one, other)).toEqual(named)
+})
