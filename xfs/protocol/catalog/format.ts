@@ -26,6 +26,8 @@ export const PARCEL_FORMAT = 6
 export const MASK_FORMAT = 6
 /** The format in which a new S3 key can have a mode, and new contents never get both the old size and the old time. */
 export const KEY_MODE_FORMAT = 6
+/** The format in which an inode tells changes of its contents from those of its metadata. */
+export const CONTENTS_TIME_FORMAT = 6
 /** The format in which a volume can allow offline work. */
 const OFFLINE_FORMAT = 6
 /** The format in which files can be archived. */

@@ -99,6 +99,11 @@ export interface Inode {
   /** Unix time, by the clock of the node that made the change. */
   readonly modifiedMs: number
   readonly changedMs: number
+  /**
+   * When a file or link last got new contents or a new name, if only its metadata has changed since. For a directory,
+   * when it was last renamed or restored. Recorded from format 6 on.
+   */
+  readonly contentsMs?: number
   /** The log index of the last change to the contents. The same version implies the same contents. */
   readonly version: number
   /** The version with which the contents were last replaced as a whole. Recorded from format 4 on. */
@@ -257,6 +262,7 @@ export const inodeShape = shape.record({
   sizeBytes: number,
   modifiedMs: number,
   changedMs: number,
+  contentsMs: shape.optional(number),
   version: number,
   generation: shape.optional(number),
   parent: shape.optional(number),

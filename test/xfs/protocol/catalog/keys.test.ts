@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
+import { ChangeLog } from '../../../../xfs/protocol/catalog/history/index.ts'
 import type { ReplyOf } from '../../../../xfs/protocol/index.ts'
 import { SEED, sweep } from '../../../support/seed.ts'
 import { CatalogFixture, foundIn, MIB, OTHER, STORE } from './catalog-fixture.ts'
@@ -214,6 +215,55 @@ test("a key's time advances if a rename or a link gives it other contents, and n
   link('/next', 'other')
   rename('/next', '/soft')
   expect(timeOf('soft')).toBeGreaterThan(after)
+})
+
+test.each([5, 6])("a key's time ignores changes of metadata from format 6 on: format %i", (format) => {
+  const bucket = new BucketFixture()
+  const place = { path: '/d/f' }
+  const timeOf = (key = 'd/f'): number => {
+    const { keys } = bucket.query({ type: 'keys', prefix: key, delimiter: '', after: '', count: 1 }) as ReplyOf<'keys'>
+    expect(bucket.open(key).entry.changedMs).toBe(keys[0]?.file?.changedMs)
+    return bucket.open(key).entry.changedMs
+  }
+  const advances = (command: Parameters<BucketFixture['execute']>[0]): boolean => {
+    const before = timeOf()
+    bucket.execute(command)
+    return timeOf() > before
+  }
+  bucket.execute({ type: 'upgrade', format: 5 })
+  for (const key of ['other', 'linked', 'next/f', 'd/f']) bucket.put(key, 3)
+  bucket.execute({ type: 'link', from: place, to: { path: '/backup' } })
+  bucket.execute({ type: 'upgrade', format })
+  for (const command of [
+    { type: 'set', place, mode: 0o644 },
+    { type: 'set', place, modifiedMs: 1 },
+    { type: 'set-attributes', place, given: { a: new Uint8Array(1) }, gone: [] },
+    { type: 'set-access', place, changes: [] },
+    { type: 'remove', place: { path: '/backup' }, isDirectory: false },
+  ] as const)
+    expect([command, advances(command)]).toEqual([command, format < 6])
+  for (const command of [
+    { type: 'put-key', key: 'd/f', sizeBytes: 3, source: dataOf(3, 1), note, modifiedMs: 1 },
+    { type: 'set', place, sizeBytes: 2 },
+    { type: 'copy', from: { path: '/other' }, to: place },
+    { type: 'rename', from: { path: '/other' }, to: place },
+  ] as const) {
+    for (const path of [place.path, '/other']) bucket.execute({ type: 'set', place: { path }, mode: 0o600 })
+    expect([command, advances(command)]).toEqual([command, true])
+  }
+  const before = timeOf()
+  bucket.execute({ type: 'set', place: { path: '/linked' }, mode: 0o600 })
+  bucket.execute({ type: 'remove', place, isDirectory: false })
+  bucket.execute({ type: 'link', from: { path: '/linked' }, to: place })
+  const linked = timeOf()
+  expect(linked).toBeGreaterThan(before)
+
+  bucket.execute({ type: 'rename', from: { path: '/d' }, to: { path: '/old' } })
+  bucket.execute({ type: 'rename', from: { path: '/next' }, to: { path: '/d' } })
+  // The change log has forgotten the renames.
+  using _ = vi.spyOn(ChangeLog.prototype, 'arrivalMsOf').mockReturnValue(0)
+  expect(timeOf() > linked).toBe(format === 6)
+  expect(advances({ type: 'set', place: { path: '/d' }, mode: 0o700 })).toBe(false)
 })
 
 test('a put to a private file with several names keeps it private', () => {

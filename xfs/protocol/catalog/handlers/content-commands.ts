@@ -204,7 +204,7 @@ export function setContents(
   { by, atMs, groupMs }: Moment & { readonly by: number },
   name?: EntryName,
 ): void {
-  const { map: before, note: _note, ...inode } = state.tree.inode(number)
+  const { map: before, note: _note, contentsMs: _contentsMs, ...inode } = state.tree.inode(number)
   const isMapKept = !isPartial && inode.sizeBytes > 0 && state.trash.keep(number, 'overwritten', atMs, name)
   if (before !== undefined && !isMapKept) state.maps.retire(before, groupMs)
   state.changes.recordInode('write', number, atMs)

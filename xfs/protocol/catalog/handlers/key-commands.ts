@@ -142,6 +142,8 @@ function annotate(state: CatalogState, number: number, command: CommandOf<'put-k
   const { note, atMs, modifiedMs = atMs } = command
   const { isImplicit: _isImplicit, ...inode } = state.tree.inode(number)
   state.tree.setInode(number, { ...inode, note, modifiedMs, changedMs: atMs })
+  // As in S3, copying an object onto itself counts as a write. A directory's marker does not date the keys below it.
+  if (inode.type !== 'directory') state.tree.renew(number, atMs)
   return entryReply(state, number)
 }
 

@@ -4,6 +4,7 @@ import { locate } from '../history/index.ts'
 import type { CatalogQuery, CatalogReply } from '../messages.ts'
 import { PATH_BYTES_MAX, wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
+import type { Inode } from '../rows.ts'
 import { PAGE_WEIGHT_MAX } from '../search.ts'
 import { ROOT, type Tree } from '../tree.ts'
 import { ifFound, isDirectoryKey, requireKeyWritable, requireNoDirectoryLink } from './key-paths.ts'
@@ -86,7 +87,7 @@ function findPath(state: CatalogState, key: string, by: number): { tree: Tree; i
 }
 
 /**
- * Returns when an existing key last changed. A key also gets other contents if a directory above it is renamed or a link
+ * Returns when an existing key last got new contents. A key also gets other contents if a directory above it is renamed or a link
  * is replaced, and clients skip a key of the same size unless this time advances.
  */
 function lastModifiedMsOf(state: CatalogState, key: string, by: number): number {
@@ -94,11 +95,25 @@ function lastModifiedMsOf(state: CatalogState, key: string, by: number): number 
   const visited: number[] = []
   const { inode = ROOT } = tree.find(place, by, { visit: (one) => visited.push(one) })
   const timesMs = visited.map((one) => {
-    const { type, changedMs } = tree.inode(one)
-    if (type !== 'directory') return changedMs
-    return tree === state.tree ? state.changes.arrivalMsOf(locate(tree, tree.namesOf(one)[0]).location.path) : 0
+    const { type, changedMs, contentsMs } = tree.inode(one)
+    if (type !== 'directory') return contentsMs ?? changedMs
+    // Only the change log knows of renames before format 6.
+    const path = tree === state.tree ? locate(tree, tree.namesOf(one)[0]).location.path : ''
+    return Math.max(contentsMs ?? 0, state.changes.arrivalMsOf(path))
   })
-  return timesMs.reduce((one, other) => Math.max(one, other), tree.inode(inode).changedMs)
+  return timesMs.reduce((one, other) => Math.max(one, other), ownTimeMsOf(tree.inode(inode)))
+}
+
+function ownTimeMsOf({ type, changedMs, contentsMs = changedMs }: Inode): number {
+  return type === 'directory' ? changedMs : contentsMs
+}
+
+/** Returns when a directory or one above it was last renamed, as far as their inodes record that. */
+function renamedMsOf(tree: Tree, directory: number): number {
+  let latestMs = 0
+  for (let at = directory; at !== ROOT; at = tree.inode(at).parent!)
+    latestMs = Math.max(latestMs, tree.inode(at).contentsMs ?? 0)
+  return latestMs
 }
 
 function listKeys(state: CatalogState, query: QueryOf<'keys'>, by: number): CatalogReply {
@@ -136,6 +151,8 @@ function* walkKeys(
   /** The lowest key that is still wanted. */
   let from = compareKeys(after, prefix) < 0 ? prefix : skipped === undefined ? `${after}\0` : afterPrefix(skipped)
   if (!from.startsWith(prefix)) return
+  const arrivalMsOf = (directory: number, key: string): number =>
+    Math.max(renamedMsOf(tree, directory), state.changes.arrivalMsOf(key))
   const levelOf = (directory: number, above: string) => {
     for (const right of ['read', 'enter'] as const) tree.require(right, directory, by, `/${above}`)
     const sorted = {
@@ -146,20 +163,20 @@ function* walkKeys(
     return {
       directory,
       above,
-      arrivalMs: state.changes.arrivalMsOf(above),
+      arrivalMs: arrivalMsOf(directory, above),
       entries: entriesInKeyOrder(sorted, from.startsWith(above) ? from.slice(above.length) : ''),
     }
   }
   const describeKey = (key: string, inode: number, sinceMs: number): ListedKey => {
     const { sizeBytes, version, note, owner } = tree.inode(inode)
-    const changedMs = Math.max(tree.inode(inode).changedMs, sinceMs)
+    const changedMs = Math.max(ownTimeMsOf(tree.inode(inode)), sinceMs)
     // The tag is a hash of the contents, so only readers get it.
     const tag = note && tree.may('read', inode, by) && { tag: note.tag }
     return { key, file: { sizeBytes, changedMs, version, ...tag, ...(hasOwners && { owner: state.ownerId(owner) }) } }
   }
   const levels = [levelOf(top.inode, base)]
   if (base !== '' && base === from && isDirectoryKey(tree, top.inode))
-    yield describeKey(base, top.inode, state.changes.arrivalMsOf(base))
+    yield describeKey(base, top.inode, arrivalMsOf(top.inode, base))
   for (let level = levels.at(-1); level; level = levels.at(-1)) {
     const next = level.entries.next()
     if (next.done) {
@@ -179,7 +196,7 @@ function* walkKeys(
       if (group !== key || !wantsDirectory(key)) levels[levels.length - 1] = levelOf(level.directory, level.above)
     } else if (wantsDirectory(key)) {
       if (compareKeys(key, from) >= 0 && isDirectoryKey(tree, inode))
-        yield describeKey(key, inode, state.changes.arrivalMsOf(key))
+        yield describeKey(key, inode, arrivalMsOf(inode, key))
       levels.push(levelOf(inode, key))
     } else if (tree.inode(inode).type === 'file') yield describeKey(key, inode, level.arrivalMs)
     else {

@@ -35,7 +35,8 @@ export function linkEntry(state: CatalogState, { from, to, atMs }: CommandOf<'li
 
 export function addLink({ tree, changes }: CatalogState, entry: EntryName, number: number, atMs: number): void {
   const inode = tree.inode(number)
-  tree.setInode(number, { ...inode, linksCount: inode.linksCount + 1, changedMs: atMs })
+  tree.setInode(number, { ...inode, linksCount: inode.linksCount + 1 })
+  tree.renew(number, atMs)
   tree.attach(entry.directory, entry.name, number, atMs)
   changes.record('create', entry, number, atMs)
 }
@@ -69,7 +70,7 @@ export function renameEntry(
   state.changes.recordRename({ ...source, name: source.name }, { ...target, name: target.name }, source.inode, atMs)
   state.tree.detach(source.directory, source.name, atMs)
   state.tree.attach(target.directory, target.name, source.inode, atMs)
-  state.tree.setInode(source.inode, { ...state.tree.inode(source.inode), changedMs: atMs })
+  state.tree.renew(source.inode, atMs)
   return entryReply(state, source.inode)
 }
 

@@ -166,11 +166,11 @@ class Restoration {
     // This also undoes what the inode has inherited from its directory.
     state.tree.setInode(number, {
       ...inode,
-      changedMs: atMs,
       ...(inode.type === 'directory' ? { linksCount: 2, parent: directory } : { linksCount: 1, version: serial }),
       ...(inode.map !== undefined && { map: serial }),
       ...(to && inode.owner !== by && !state.tree.ownsVolume(by) && { owner: by, mode: inode.mode & 0o1777 }),
     })
+    state.tree.renew(number, atMs)
     state.retention.quota.use(inode.sizeBytes, by)
     if (inode.type === 'file') state.changes.recordInode('write', number, atMs)
     return number
