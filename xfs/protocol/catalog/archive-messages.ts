@@ -62,8 +62,8 @@ export type ArchiveEntry = ShapeOf<typeof listed>
 export const archiveReplies = {
   'archive-list': shape.record({ entries: shape.list(listed, 1_024), next: shape.optional(path) }),
   'archive-block': shape.record({ ...located, copy: shape.optional(copy) }),
-  /** What happened to each file. `snapshot` and `pinned` mean that it was not freed. */
+  /** What happened to each file. `snapshot`, `pinned` and `locked` mean that it was not freed. */
   archived: shape.record({
-    outcomes: shape.list(shape.oneOf('done', 'changed', 'foreign', 'snapshot', 'pinned'), ARCHIVED_COUNT_MAX),
+    outcomes: shape.list(shape.oneOf('done', 'changed', 'foreign', 'snapshot', 'pinned', 'locked'), ARCHIVED_COUNT_MAX),
   }),
 }

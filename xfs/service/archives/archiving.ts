@@ -184,6 +184,10 @@ const REFUSALS = {
   snapshot: (path: string) =>
     new RoostError('EPERM', `${path} is in a snapshot, so only the volume's owner can free it`),
   pinned: (path: string) => new RoostError('EBUSY', `${path} is pinned, so it stays on disk`),
+  locked: (path: string) =>
+    new RoostError('EBUSY', `${path} is locked or belongs to an open database, so it stays on disk`, {
+      hint: 'close the program that uses it, and run the command again',
+    }),
 }
 
 /** Returns why a copy cannot be used, if it cannot. Throws any error that is not about the copy. */

@@ -121,6 +121,17 @@ test("frees only an owner's unchanged and unpinned files, and a snapshot's only 
   expect(archive(fixture, '/d/1-old', { by: OTHER, frees: false })).toEqual(['snapshot'])
 })
 
+test('frees neither a locked file nor its SQLite journals, until the lock ends', () => {
+  const fixture = new History()
+  for (const path of ['/db', '/db-wal', '/other-wal']) fixture.write(path, 1)
+  fixture.execute({ type: 'make-snapshot', name: 's' })
+  fixture.execute({ type: 'lock', place: { path: '/db' }, handle: 1, from: 0, isExclusive: false })
+  expect(archive(fixture, '/', { frees: false })).toEqual(['done', 'done', 'done'])
+  for (const path of ['/', '/.snap/s']) expect(archive(fixture, path)).toEqual(['locked', 'locked', 'done'])
+  fixture.advance(60_000)
+  expect(archive(fixture, '/')).toEqual(['done', 'done', 'done'])
+})
+
 test('lists freed files in pages and through links, with keys only for their readers', () => {
   const fixture = freed()
   fixture.mkdir('/d')

@@ -1,4 +1,5 @@
 import { RoostError, type PeerId } from '../../../../overlay/index.ts'
+import { JOURNAL } from '../history/index.ts'
 import type { CatalogReply } from '../messages.ts'
 import { posixError } from '../posix.ts'
 import { BLOCK_EXTENTS_COUNT } from '../rows.ts'
@@ -38,10 +39,21 @@ export function archiveFiles(
     if (!frees) return 'done'
     if (isProtected) return 'snapshot'
     if (retention.pins.isOnMap(map, state.atMs)) return 'pinned'
+    if (!wasFreed && isInUse(state, inode, map)) return 'locked'
     maps.free(map)
     return 'done'
   })
   return { type: 'archived', outcomes }
+}
+
+/** Reports whether a live file with this map is locked, or is the journal of a locked SQLite database. */
+function isInUse({ tree, locks, atMs }: CatalogState, inode: number, map: number): boolean {
+  if (!tree.has(inode) || tree.inode(inode).map !== map) return false
+  const databases = tree.namesOf(inode).map(({ directory, name }) => {
+    const database = JOURNAL.exec(name)?.[1]
+    return database === undefined ? undefined : tree.entry(directory, database)
+  })
+  return [inode, ...databases].some((one) => one !== undefined && !locks.held(one, atMs).next().done)
 }
 
 /** Applies a step of a recall. Skips the maps that have meanwhile been recalled or deleted. */

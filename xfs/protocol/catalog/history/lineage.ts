@@ -4,7 +4,7 @@ import { ROOT, type Tree } from '../tree.ts'
 import type { Trash } from './trash.ts'
 
 /** The files in which SQLite keeps the pages of a transaction. The group is the path of the database. */
-const JOURNAL = /^(.*[^/])-(?:journal|wal|shm)$/s
+export const JOURNAL = /^(.*[^/])-(?:journal|wal|shm)$/s
 /** An editor's backup or swap file. Together, the groups are the path of the edited file. */
 const EDITOR_COPY = /^(.*\/)(?:([^/]+)~|\.([^/]+)\.sw[a-p])$/s
 /** A member who owns nothing and is in no ACL or group. */
