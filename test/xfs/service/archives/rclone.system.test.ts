@@ -10,6 +10,7 @@ import { canMount } from '../../../support/mount.ts'
 import { findFreePort } from '../../../support/ports.ts'
 import { CONDA_BIN, hasCondaPackages } from '../../../support/python.ts'
 import { s3Environment, sendS3 } from '../../../support/s3.ts'
+import { unpackScript } from './unpack-script.ts'
 
 /** An archive in the S3 server Garage, through rclone. */
 
@@ -29,7 +30,7 @@ describe.skipIf(!hasCondaPackages('garage', 'rclone', 'cryptography') || !canMou
   /** Unpacks and checks the bundles of a volume, as the manual says. */
   const unpack = (volume: string): Promise<string> =>
     sh(`rclone copy --include '${volume}-*' s3:cold/roost ${volume}-bundles; cd ${volume}-bundles
-      for bundle in *.tar; do tar xf "$bundle"; sha256sum --quiet --strict -c "\${bundle%.tar}.sha256"; done`)
+      ${unpackScript(volume)}`)
 
   beforeAll(async () => {
     const [rpcPort, port] = [await findFreePort(), await findFreePort()]
