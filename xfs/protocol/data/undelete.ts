@@ -9,6 +9,7 @@ import {
 } from '../catalog/index.ts'
 import { runConcurrently } from '../concurrency/index.ts'
 import { ancestorsOf, latestDeletion, PAUSE_MS, withoutJournals } from './deletions.ts'
+import { findLaterBackup, renameBackup } from './editor-backups.ts'
 import { journalSuffixesOf } from './sqlite-journals.ts'
 import { findEntry, isOlder, journalOf, moveLaterJournals, type RestoredFile } from './undeleted-journals.ts'
 import type { VolumeSession } from './volume-session.ts'
@@ -93,6 +94,9 @@ export async function purgeTrash(volume: Session, { path, id, isRecursive }: Pur
 export async function undelete(volume: Session, request: UndeleteRequest): Promise<Undeleted> {
   const { entries, path: top, evictedMs = -Infinity } = await listAll(volume, request.path)
   const { chosen, isTree } = choose(entries, { ...request, path: top })
+  const isOneFile = chosen.length === 0 ? entries.length === 0 : !isTree && chosen[0]?.type === 'file'
+  const fromBackup = isOneFile && (await undeleteBackup(volume, { ...request, path: top }, chosen[0]))
+  if (fromBackup) return fromBackup
   if (chosen.length === 0) throw await nothingToRestore(volume, request, entries.length > 0)
   const result: Undeleted = {
     restoredCount: 0,
@@ -129,6 +133,21 @@ export async function undelete(volume: Session, request: UndeleteRequest): Promi
     open.filter((entry) => isJournal(entry) && restoredPaths.has(entry.database!)),
   )
   if (!isTree) for (const file of files) await restoreJournals(restoration, file, entries)
+  return result
+}
+
+/** Restores a file from an editor's backup, if that is its previous version. `own` would be restored otherwise. */
+async function undeleteBackup(
+  volume: Session,
+  { path, id, to, sinceMs = 0 }: UndeleteRequest,
+  own: TrashEntry | undefined,
+): Promise<Undeleted | undefined> {
+  if (id !== undefined || (own?.currentType ?? (await findEntry(volume, path))?.type) !== 'file') return undefined
+  const backup = await findLaterBackup(volume, { path, own }, (one) => listTrash(volume, one, ''))
+  if (!backup || backup.atMs < sinceMs) return undefined
+  const result = await undelete(volume, { path: backup.path, id: backup.id, to })
+  const aside = to === undefined && result.restoredCount > 0 ? await renameBackup(volume, path) : undefined
+  if (aside !== undefined) result.movedAside.push({ path, to: aside })
   return result
 }
 

@@ -62,7 +62,7 @@ export async function findEntry(volume: Session, path: string): Promise<Entry | 
   try {
     return (await volume.query('entry', { type: 'look', place: { path }, isLink: true })).entry
   } catch (thrown) {
-    if (['ENOENT', 'ENAMETOOLONG'].includes(asRoostError(thrown).code)) return undefined
+    if (['ENOENT', 'ENOTDIR', 'ENAMETOOLONG'].includes(asRoostError(thrown).code)) return undefined
     throw thrown
   }
 }

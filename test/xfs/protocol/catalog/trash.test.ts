@@ -110,6 +110,34 @@ describe.each([5, 6])('in format %i', (format) => {
     expect(foundIn(volume, 'true', { path: '/' }).join(' ')).toBe(names)
   })
 
+  test.each([
+    ['', {}, 'f f.replaced'],
+    ['write /f /f', {}, 'f f.replaced'],
+    ['write /f /f', { to: '/copy' }, 'copy f'],
+  ])("undelete takes the last version from an editor's backup after `%s` with %j", async (script, request, names) => {
+    const volume = await play(new History(format), script)
+    volume.write('/f', 7)
+    await play(volume, 'mv /f /f~; write /f; rm /f~')
+    expect(await volume.undelete('/f', request)).toMatchObject({ restoredCount: 1, failures: [] })
+    expect(foundIn(volume, 'true', { path: '/' }).join(' ')).toBe(names)
+    expect(volume.stat('to' in request ? request.to : '/f').sizeBytes).toBe(7)
+  })
+
+  test.each(['rm /f /f~', 'write /f; rm /f~', 'write /f', 'write /f~ /f'])(
+    'undelete ignores a backup that is older than the last version after `%s`',
+    async (script) => {
+      const volume = await play(new History(format), 'write /f; mv /f /f~')
+      volume.write('/f', 7)
+      await play(volume, `${script}; undelete /f`)
+      expect(volume.stat('/f').sizeBytes).toBe(7)
+    },
+  )
+
+  test('undelete names a backup that still exists instead of restoring an older draft', async () => {
+    const volume = await play(new History(format), 'write /f /f; mv /f /f~; write /f')
+    await expect(volume.undelete('/f')).rejects.toMatchObject({ code: 'ENOENT', hint: expect.stringContaining('/f~') })
+  })
+
   test('neither --since nor a second undelete brings back a journal', async () => {
     const volume = await play(new History(format), 'mkdir /d; write /d/db-journal /d/db; tmp /d/db-journal; rm1 /d/db')
     expect(await volume.undelete('/d', { sinceMs: 0 })).toMatchObject({ restoredCount: 1 })
