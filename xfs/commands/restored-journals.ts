@@ -1,6 +1,5 @@
-import type { CopyRules, FileCopier, TreeEntry } from '../copy/index.ts'
-import { asidePathOf, databaseOfJournal } from '../protocol/index.ts'
-import { nameText } from './format.ts'
+import { moveJournalAside, type CopyRules, type FileCopier, type TreeEntry } from '../copy/index.ts'
+import { databaseOfJournal } from '../protocol/index.ts'
 
 /**
  * Moves aside a live SQLite journal that the snapshot at `root` does not have, because SQLite would undo the restore
@@ -9,7 +8,7 @@ import { nameText } from './format.ts'
 export async function moveNewerJournal(
   copier: FileCopier,
   { root, path }: { readonly root: string; readonly path: string },
-  { isDryRun, tally, failures }: Pick<CopyRules, 'isDryRun' | 'tally' | 'failures'>,
+  { isDryRun = false, tally, failures }: Pick<CopyRules, 'isDryRun' | 'tally' | 'failures'>,
 ): Promise<void> {
   const tree = copier.to
   const find = (one: string): Promise<TreeEntry | undefined> => tree.find(one, { isLink: true })
@@ -23,12 +22,7 @@ export async function moveNewerJournal(
     if (database === undefined || (await find(root + database))?.type !== 'file') return
     if ((await find(path))?.type !== 'file' || (await isAsSaved(path))) return
     if (!isDryRun && !(await isAsSaved(database))) return
-    const aside = await asidePathOf(path, find)
-    if (!isDryRun) await tree.rename(path, aside)
-    const [from, to] = [path, aside].map((one) => nameText(tree.describe(one)))
-    tally.warn(
-      `${isDryRun ? 'would keep' : 'kept'} ${from} as ${to}, because SQLite would apply it to the restored file`,
-    )
+    await moveJournalAside(tree, path, { isDryRun, tally, failures })
   } catch (thrown) {
     failures.add(tree.describe(path), thrown)
   }

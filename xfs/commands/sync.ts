@@ -121,7 +121,14 @@ export async function restoreSnapshot(
     const onExtraneous = (entry: TreeEntry): void => {
       if (!options.delete && databaseOfJournal(entry.path) !== undefined) journals.push(entry.path)
     }
-    const rules: CopyRules = { ...mirror.rules, comparison: 'contents', isExtended: true, isExcluded, onExtraneous }
+    const rules: CopyRules = {
+      ...mirror.rules,
+      comparison: 'contents',
+      isExtended: true,
+      keepsJournals: true,
+      isExcluded,
+      onExtraneous,
+    }
     const top = { source: await saved(relative), path: `/${relative}`, existing, relative }
     await new TreeCopy(copier, rules).run(top)
     for (const journal of journals) await moveNewerJournal(copier, { root, path: journal }, rules)

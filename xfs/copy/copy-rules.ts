@@ -24,6 +24,8 @@ export interface CopyRules {
   readonly deletes?: boolean
   /** Removes each source entry once it is copied. A directory stays if anything in it was skipped or has failed. */
   readonly isMove?: boolean
+  /** Leaves the SQLite journals that only the destination has beside a file that is written. They are moved aside by default. */
+  readonly keepsJournals?: boolean
   readonly isDryRun?: boolean
   readonly isExcluded?: Filter
   readonly onChange?: (change: Change, relativePath: string, entry: TreeEntry, replaced?: TreeEntry) => void

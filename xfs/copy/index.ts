@@ -12,6 +12,7 @@ export {
   unlock,
   type Described,
 } from './replace.ts'
+export { findJournals, moveJournalAside } from './stale-journals.ts'
 export {
   copiedMode,
   keptMode,

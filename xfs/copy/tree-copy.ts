@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { RoostError } from '../../overlay/index.ts'
-import { below, HardLinks, runConcurrently } from '../protocol/index.ts'
+import { below, databaseOfJournal, HardLinks, runConcurrently } from '../protocol/index.ts'
 import type { CopyRules } from './copy-rules.ts'
 import { Deletion } from './deletion.ts'
 import { MountOverlap } from './mount-overlap.ts'
@@ -17,6 +17,7 @@ import {
   unlock,
 } from './replace.ts'
 import type { Create } from './replace.ts'
+import { findJournals, moveJournalAside } from './stale-journals.ts'
 import {
   keptMode,
   pairByName,
@@ -86,7 +87,10 @@ export class TreeCopy {
       this.#hardLinks.clear()
     this.#topPaths.add(top.path)
     if (this.#dropsLists) this.#above = await this.#to.find(posix.dirname(top.path))
-    if (top.source.type !== 'directory') return this.#copyEntry(top)
+    if (top.source.type !== 'directory') {
+      if (await this.#copyEntry(top)) await this.#lookForJournals(top)
+      return
+    }
     await runConcurrently(this.#walk(top), this.#copier.concurrency)
     if (!this.#rules.deletes || !this.#hasExtraneous) return
     if (this.#hasUnlisted) return this.#rules.tally.warn('skipped --delete, because a directory could not be copied')
@@ -98,13 +102,21 @@ export class TreeCopy {
     const { isExcluded, tally } = this.#rules
     const parent = await this.#open(await this.#inspect(item))
     const prefix = below(item.path, '')
+    const isListed = this.#listsBoth(item)
+    /** The copies whose names begin the current name. A database is among them when the walk reaches its journal. */
+    let stems: { readonly name: string; readonly isWritten: Promise<boolean> }[] = []
     try {
       for await (const [source, existing] of this.#pairsIn(item)) {
-        const relative = relativeBelow(item.relative, (source ?? existing)?.name ?? '')
+        const name = (source ?? existing)?.name ?? ''
+        const relative = relativeBelow(item.relative, name)
+        stems = stems.filter((stem) => name.startsWith(stem.name))
         if (!source || isExcluded?.(relative, source.type === 'directory')) {
           if (existing && !isExcluded?.(relative, existing.type === 'directory')) {
             this.#hasExtraneous = true
             this.#rules.onExtraneous?.(existing)
+            const database = stems.find((stem) => stem.name === databaseOfJournal(name))
+            const movesAside = existing.type === 'file' && !this.#rules.deletes && !this.#rules.keepsJournals
+            if (movesAside && (await database?.isWritten)) await moveJournalAside(this.#to, existing.path, this.#rules)
           }
           if (source) parent.isIncomplete = true
           continue
@@ -123,7 +135,12 @@ export class TreeCopy {
         else {
           parent.pendingCount++
           yield async () => {
-            await this.#copyEntry(child).catch((thrown: unknown) => this.#fail(child, thrown))
+            const isWritten = this.#copyEntry(child).catch((thrown: unknown) => {
+              this.#fail(child, thrown)
+              return false
+            })
+            stems.push({ name, isWritten })
+            if ((await isWritten) && existing && !isListed) await this.#lookForJournals(child)
             await this.#release(parent)
           }
         }
@@ -136,13 +153,34 @@ export class TreeCopy {
     yield () => this.#release(parent)
   }
 
-  async *#pairsIn({ source, existing }: Item): ReturnType<typeof pairByName> {
-    const { from } = this.#copier
-    if (existing?.type !== 'directory') return yield* pairByName(from.list(source), undefined)
+  /** Reports whether the walk lists the destination too, instead of looking up each name of the source. */
+  #listsBoth({ existing }: Item): boolean {
     // Others may write to a drop box, but cannot list it.
-    const isDropBox = !this.#rules.deletes && [0, 3].some((shift) => ((existing.mode >> shift) & 7) === 3)
-    if (!isDropBox && !from.isUnsorted && !this.#to.isUnsorted)
-      return yield* pairByName(from.list(source), this.#to.list(existing))
+    const isDropBox = !this.#rules.deletes && [0, 3].some((shift) => (((existing?.mode ?? 0) >> shift) & 7) === 3)
+    return !isDropBox && !this.#copier.from.isUnsorted && !this.#to.isUnsorted
+  }
+
+  /** Moves aside the journals beside a written file that its source does not have, if no listing shows them. */
+  async #lookForJournals(item: Item): Promise<void> {
+    const { source, path, relative } = item
+    const { isMove, keepsJournals, isExcluded } = this.#rules
+    // A move may already have taken the source's own journal there.
+    if (isMove || keepsJournals) return
+    try {
+      for (const journal of await findJournals(this.#to, path)) {
+        const suffix = journal.slice(path.length)
+        if (isExcluded?.(relative + suffix, false) || (await this.#copier.from.find(source.path + suffix))) continue
+        await moveJournalAside(this.#to, journal, this.#rules)
+      }
+    } catch (thrown) {
+      this.#fail(item, thrown)
+    }
+  }
+
+  async *#pairsIn(item: Item): ReturnType<typeof pairByName> {
+    const [{ from }, { source, existing }] = [this.#copier, item]
+    if (existing?.type !== 'directory') return yield* pairByName(from.list(source), undefined)
+    if (this.#listsBoth(item)) return yield* pairByName(from.list(source), this.#to.list(existing))
     for await (const entry of from.list(source))
       yield [entry, await this.#to.find(below(existing.path, entry.name), { isLink: true })]
   }
@@ -249,12 +287,13 @@ export class TreeCopy {
     return isSingle && source.sizeBytes === existing.sizeBytes && this.#hasMetadata(source, existing)
   }
 
-  /** Copies a file or a symbolic link. */
-  async #copyEntry(listed: Item): Promise<void> {
+  /** Copies a file or a symbolic link. Returns whether that has put another file at the path. */
+  async #copyEntry(listed: Item): Promise<boolean> {
     const item = await this.#inspect(listed)
     const { source, existing } = item
     const earlier = this.#hardLinks.take(source)
     const first = earlier && (await earlier)
+    let isWritten = false
     if (!first) {
       const copying = this.#copyFirst(item)
       // If this name fails, the other names become files of their own.
@@ -263,13 +302,15 @@ export class TreeCopy {
           source,
           copying.catch(() => undefined),
         )
-      await copying
+      isWritten = (await copying).inode === undefined
     } else if (first.path !== item.path && (!existing || existing.inode !== first.inode)) {
       const isKept = this.#rules.replaces === 'nothing' && existing && (await this.#hasContents(source, existing))
       if (!isKept) await this.#link(item, first)
+      isWritten = !isKept
     }
     await this.#removeIfMoved(source)
     this.#rules.tally.file()
+    return isWritten && source.type === 'file'
   }
 
   async #link(item: Item, first: FirstCopy): Promise<void> {

@@ -166,6 +166,38 @@ test.each([
   )
 })
 
+test.each([
+  ['sync', 'sync wal/new/d/ TO', 'volume'],
+  ['sync-file', 'sync --delete wal/new/d/a TO/a', 'volume'],
+  ['put', 'put wal/new/d/a wal/new/d/b wal/new/d/b-wal TO', 'volume'],
+  ['cp', 'cp -r v:/wal/new/d/. TO', 'volume'],
+  ['import', 'import wal/new.tar TO', 'volume'],
+  ['sync-down', 'sync v:/wal/new/d/ TO', 'disk'],
+  ['get', 'get -r --force v:/wal/new/d/. TO', 'disk'],
+])('%s moves aside the journals of a database that it replaces', async (name, line, side) => {
+  sh(`mkdir -p wal/old wal/new/d; cd wal; echo old | tee old/a old/a-wal old/a-1 old/b old/b-wal old/c-wal
+    cd new/d; echo newer | tee a a-1 b b-wal; tar cf ../../new.tar b-wal b a a-1`)
+  await fs('sync wal v:/')
+  const to = side === 'volume' ? `v:/wal-${name}` : `wal-${name}`
+  await fs(`sync ${side === 'volume' ? '' : 'v:/'}wal/old/ ${to}`)
+  expect(await machine.run('fs', ...line.replace('TO', to).split(' '))).toMatchObject({
+    status: 0,
+    stderr: expect.stringMatching(/kept .*a-wal as .*a-wal.replaced/),
+  })
+  if (side === 'volume') await fs(`sync ${to}/ wal-${name}`)
+  expect(sh(`cd wal-${name}; LC_ALL=C ls | xargs`).trim()).toBe('a a-1 a-wal.replaced b b-wal c-wal')
+})
+
+test('sync leaves the journal of a database that it does not replace, and a dry run only names it', async () => {
+  sh('mkdir live; echo 1 >live/a')
+  await fs('sync live v:/')
+  await fs('put live/a v:/live/a-wal')
+  expect((await machine.run('fs', 'sync', 'live', 'v:/')).stderr).not.toContain('a-wal')
+  sh('echo 22 >live/a')
+  expect((await machine.run('fs', 'sync', '--dry-run', 'live', 'v:/')).stderr).toMatch(/would keep .*a-wal/)
+  expect(await entryOf('v', '/live/a-wal')).toMatchObject({ type: 'file' })
+})
+
 test('the hint of an undelete that exceeds the quota can be followed', async () => {
   sh('echo earlier >earlier; echo later >later')
   await fs('mk tight --quota 10B')

@@ -5,10 +5,12 @@ import { asRoostError, EXIT, resolveMemberId, RoostError } from '../../../overla
 import {
   displayName,
   Failures,
+  findJournals,
   inheritAccess,
   initialMode,
   keptMode,
   metadataChanges,
+  moveJournalAside,
   overwriteFile,
   replaceEntry,
   requireUtf8,
@@ -59,6 +61,10 @@ class Import {
   readonly #directories = new Map<string, Described | undefined>()
   /** The writes in progress, by path. An archive may have the same path twice. */
   readonly #writing = new Map<string, Promise<unknown>>()
+  /** The SQLite journals beside the files that were replaced. */
+  readonly #journals = new Set<string>()
+  /** The lowest version of an imported file. A journal with a lower one is not the archive's. */
+  #firstVersion = Infinity
   readonly #memberIds = new Map<string, string | undefined>()
   readonly #ignoredAttributes = new Set<string>()
 
@@ -75,11 +81,20 @@ class Import {
       if (asRoostError(thrown).code === 'ARCHIVE_INVALID') await this.#finishDirectories()
       throw thrown
     })
+    await this.#moveStaleJournals()
     await this.#finishDirectories()
     if (this.#ignoredAttributes.size > 0)
       this.#tally.warn(`ignored attributes outside the user namespace: ${[...this.#ignoredAttributes].join(', ')}`)
     this.#tally.end()
     this.#failures.requireNone()
+  }
+
+  async #moveStaleJournals(): Promise<void> {
+    for (const path of this.#journals) {
+      const { version = Infinity } = (await this.#tree.find(path, { isLink: true })) ?? {}
+      if (version < this.#firstVersion)
+        await moveJournalAside(this.#tree, path, { tally: this.#tally, failures: this.#failures })
+    }
   }
 
   async *#tasks(entries: AsyncIterable<TarEntry>): AsyncGenerator<Task, void, void> {
@@ -199,12 +214,14 @@ class Import {
       const copy = await (type === 'link'
         ? this.#tree.makeLink(at, target)
         : this.#tree.write(at, bytes, { ...source, mode }).then((entry) => this.#tally.written(entry)))
+      if (type === 'file') this.#firstVersion = Math.min(this.#firstVersion, copy.version ?? 0)
       await this.#setMetadata(limited, inherits ? await inheritAccess(this.#tree, copy, existing, limited.mode) : copy)
     }
     if (!existing) await create(path)
     else if (type === 'file' && (await this.#tree.canOverwrite(existing)))
       await overwriteFile(this.#tree, existing, create)
     else await replaceEntry(this.#tree, existing, create)
+    if (existing && type === 'file') for (const one of await findJournals(this.#tree, path)) this.#journals.add(one)
     this.#tally.file()
   }
 

@@ -64,7 +64,7 @@ async function measure(
     growth.dataBytes += allocatedBytes(source) - (existing?.sizeBytes ?? 0)
   }
   const rules = { replaces, ...(isExcluded && { isExcluded }), onChange, tally: SILENT, failures: new Failures() }
-  const dryRun = new TreeCopy(copier, { ...rules, comparison: 'time', isDryRun: true })
+  const dryRun = new TreeCopy(copier, { ...rules, comparison: 'time', isDryRun: true, keepsJournals: true })
   // The upload itself reports what cannot be copied.
   for (const top of await tops()) await dryRun.run(top).catch((thrown: unknown) => rules.failures.add(top.path, thrown))
   return growth

@@ -1,7 +1,7 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { Failures, TreeCopy, type FileCopier, type TreeEntry } from '../../copy/index.ts'
 import { createdEntry, SiteTree, UNKNOWN } from './site-tree.ts'
-import { requireOrdinary, VolumeSite, type Site } from './sites/index.ts'
+import { requireOrdinary, VolumeSite, WebSite, type Site } from './sites/index.ts'
 
 /** One end of a copy: a site and a path on it. */
 export interface Endpoint {
@@ -58,6 +58,8 @@ export async function copy(from: Endpoint, to: Endpoint, options: CopyOptions): 
     isMove,
     isExtended,
     isMirror: isExtended,
+    // A web server cannot say which files it has.
+    keepsJournals: to.site instanceof WebSite,
     failures,
     // A transfer's record has no place for warnings.
     tally: { ...progress, warn: (text) => failures.add('', new RoostError('TRANSFER_FAILED', text)) },

@@ -52,6 +52,14 @@ test('a move continues after failed entries, names them, and keeps only them', a
   expect(readTree(home)).toEqual({ to: { a: { b: { one: '' } }, two: '', z: { fine: '' } } })
 })
 
+test('a copy moves aside the journal of a database that it replaces, and reports that', async () => {
+  const home = prepare(
+    'mkdir from to; printf new | tee from/a from/b from/b-wal; printf old | tee to/a to/a-wal to/b to/b-wal',
+  )
+  await expect(move(home, { isMove: false })).rejects.toThrow(/kept .*a-wal as /)
+  expect(readTree(join(home, 'to'))).toEqual({ a: 'new', 'a-wal.replaced': 'old', b: 'new', 'b-wal': 'new' })
+})
+
 test('a cancelled move stops, and loses no file', async () => {
   const home = prepare('mkdir from; touch from/a from/b from/c')
   const ending = new AbortController()
