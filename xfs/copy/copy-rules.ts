@@ -24,7 +24,7 @@ export interface CopyRules {
   readonly deletes?: boolean
   /** Removes each source entry once it is copied. A directory stays if anything in it was skipped or has failed. */
   readonly isMove?: boolean
-  /** Leaves the SQLite journals that only the destination has beside a file that is written. They are moved aside by default. */
+  /** Leaves the SQLite journals beside a written file that its source lacks. By default, they are moved aside. */
   readonly keepsJournals?: boolean
   readonly isDryRun?: boolean
   readonly isExcluded?: Filter
