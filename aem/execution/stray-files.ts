@@ -2,12 +2,13 @@ import { lstatSync, opendirSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { HOME_NAME } from './environment.ts'
-import { STRAY_MARKERS } from './results/index.ts'
 import { noteInOutput, type Unit } from './unit.ts'
 
 /** The caches, settings and histories that programs write to a home directory without being asked. */
 const INCIDENTAL =
   /^\.(cache|config|nv|triton|conda|mamba|npm|ipython|jupyter|java|keras\/keras\.json|local\/(state|share\/jupyter)|\w*history|lesshst|viminfo|wget-hsts|bashrc|(bash_)?profile)$/
+/** The empty files in a unit's directory which say that a warning has been given. */
+const STRAY_MARKERS = { home: 'home-noted', beside: 'beside-noted' } as const
 const NAMED_COUNT_MAX = 5
 const VISITED_COUNT_MAX = 1_000
 

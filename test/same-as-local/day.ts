@@ -67,10 +67,23 @@ const EDITS = [
   '[ ! -e wal.db ] || sqlite3 wal.db "delete from runs where rowid % 2"',
 ]
 
+const runOf = (command: string): Run => ({ type: 'run', command, worker: 0, isDetached: false, settleMs: 0 })
+
+/** Every day ends with jobs that move files, also to places that are not fetched. */
+const EVENING: readonly Step[] = [
+  runOf('echo first >first.pt; echo second >second.pt; make >/dev/null'),
+  runOf('mv first.pt renamed.pt; make clean'),
+  runOf('mv second.pt "$(mktemp)"; exit 1'),
+  { type: 'edit', command: 'echo uncommitted >>notes/plan.txt' },
+  runOf('git stash -q'),
+  { type: 'edit', command: 'echo measured >data.csv' },
+  runOf('mv data.csv .git/data; ln -s .git/data data.csv'),
+]
+
 /** Generates a working day. The same options give the same day. */
 export function generateDay(options: DayOptions): Step[] {
   const day = new Day(options)
-  return Array.from({ length: options.tasksCount }, () => day.nextTask()).flat()
+  return [...Array.from({ length: options.tasksCount }, () => day.nextTask()).flat(), ...EVENING]
 }
 
 class Day {

@@ -39,6 +39,11 @@ export class Desk {
     await this.edit('git add -A && git commit -qm Start')
   }
 
+  /** The directory in which roost keeps the versions that results have deleted or replaced. */
+  get displacedFolder(): string {
+    return join(this.#user.home, '.local/state/roost/displaced')
+  }
+
   folderOf(side: Side): string {
     return join(this.#user.home, side, this.#name)
   }

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Run } from './day.ts'
 import { UNREPEATABLE } from './project.ts'
@@ -69,6 +69,18 @@ export function stateOf(folder: string): State {
     }
   }
   return state
+}
+
+/** Describes the contents of the regular files in some folders, each with one of its paths. */
+export function contentsIn(...folders: string[]): Map<string, string> {
+  const paths = folders.filter((folder) => existsSync(folder))
+  const contents = new Map<string, string>()
+  for (const path of paths) {
+    const stats = lstatSync(path)
+    if (stats.isFile()) contents.set(describe(readFileSync(path)), path)
+    else if (stats.isDirectory()) paths.push(...readdirSync(path).map((name) => join(path, name)))
+  }
+  return contents
 }
 
 /** Quotes short contents, and summarises long ones. */

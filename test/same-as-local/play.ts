@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { generateDay, type DayOptions, type Run, type Step } from './day.ts'
 import { Desk, GIT_DATES, type Outcome, type Side } from './desk.ts'
 import {
+  contentsIn,
   describe,
   differencesBetween,
   KEPT_COPY,
@@ -75,10 +76,22 @@ class Player {
 
   /** Plays a step on both sides, and describes its faults. */
   async play(step: Step): Promise<string[]> {
-    if (step.type === 'run') return this.#compare(step, await this.#playLocally(step), await this.#playOnGrid(step))
+    if (step.type === 'run') return this.#playRun(step)
     if (step.type === 'edit') await this.#desk.edit(step.command)
     else this.#desk.move(step.to)
     return []
+  }
+
+  /** Also checks that a run destroys no bytes, unless the user edits files meanwhile. */
+  async #playRun(run: Run): Promise<string[]> {
+    const folder = this.#desk.folderOf('grid')
+    const before = run.midway?.some(({ type }) => type === 'edit') ? [] : contentsIn(folder)
+    const [local, grid] = [await this.#playLocally(run), await this.#playOnGrid(run)]
+    const after = contentsIn(folder, this.#desk.displacedFolder)
+    const lost = [...before].flatMap(([content, path]) =>
+      after.has(content) ? [] : `${path}: its old version is lost`,
+    )
+    return [...lost.slice(0, DIFFERENCES_SHOWN_MAX), ...this.#compare(run, local, grid)]
   }
 
   #compare(run: Run, local: Played, grid: Played): string[] {

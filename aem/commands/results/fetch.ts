@@ -6,6 +6,7 @@ import { diskError, missingOutputs } from '../../data/disk/index.ts'
 import { isIgnoredIn } from '../../data/folders/scan/index.ts'
 import { earlierJobFor, parseElementId, submittedIdOf } from '../../protocol/index.ts'
 import {
+  DisplacedFiles,
   download,
   hasBuildFile,
   Journal,
@@ -113,9 +114,12 @@ export async function fetchResults(
     ? listForDownload(source, only, join(to, directoryOf(only)))
     : listResults(source, plan.units, { ...selection, hashes: true }))
   const journal = new Journal(context.stateDir, to)
+  const displacedFiles = new DisplacedFiles(context.stateDir)
+  displacedFiles.expire()
   const merging = new Merge(journal, { ...job, updates: job.updates || updates }, listing.entries, {
     to,
     force,
+    displacedFiles,
     partialReruns: partialRerunsOf(context, submittedIdOf(plan.id)),
     completedRuns: runsCompletedBy(context, submittedIdOf(plan.id)),
     parallel: plan.folder && { pipeline: pipeline ?? [] },
@@ -150,7 +154,7 @@ export async function fetchResults(
   }
   journal.save()
   if (isForProject && hasArrived) await markEdits(context, to)
-  report.addMerge(merging, to)
+  report.addMerge(merging, to, displacedFiles.directory)
   if (context.signal.aborted) throw new RoostError('CANCELLED', 'interrupted before all files were fetched')
   report.addListing(plan, listing)
   report.addDownload(plan, downloaded, { to, force })

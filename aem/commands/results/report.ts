@@ -30,6 +30,8 @@ export class FetchReport {
   readonly #removed = new Set<string>()
   /** `path` is where the previous version was kept. */
   readonly #kept: { readonly name: string; readonly path: string }[] = []
+  /** `path` is where the previous version is kept for a while, outside the folder. */
+  readonly #displaced: { readonly name: string; readonly path: string }[] = []
   /** The files that a job which ran in parallel wrote too, each with that job. */
   readonly #contested = new Map<string, string>()
   readonly #output: Output
@@ -81,8 +83,8 @@ export class FetchReport {
       )
   }
 
-  /** Reports the local files that were renamed or removed. */
-  addMerge({ kept, removed, contested }: Merge, to: string): void {
+  /** Reports the local files that were renamed, removed or replaced. `displacedTo` has their previous versions. */
+  addMerge({ kept, removed, contested, displaced }: Merge, to: string, displacedTo = ''): void {
     for (const [name, job] of contested) this.#contested.set(name, job)
     for (const { name, keptAs, isEdited } of kept) {
       const path = join(to, keptAs)
@@ -93,18 +95,20 @@ export class FetchReport {
     for (const name of removed) this.#removed.add(name)
     if (removed.size > 0)
       this.#output.progress(`removed earlier results that the job deleted: ${someOf([...removed].sort())}`)
+    for (const name of displaced) this.#displaced.push({ name, path: join(displacedTo, name) })
+    if (displaced.length > 0)
+      this.#output.progress(`previous versions of ${someOf(displaced.toSorted())} are in ${displacedTo}`, 'warning')
   }
 
   /** Reports the changes that were not applied: caches, and deletions of anything but untouched results. */
-  addLeftBehind({ id, folder }: ResultPlan, { entries }: Listing, { removed, spared }: Merge): void {
+  addLeftBehind({ id, folder }: ResultPlan, { entries }: Listing, { removed }: Merge): void {
     // A deleted directory has no base.
     const deleted = entries.flatMap(({ entry }) => (folder && entry.type === 'deleted' && entry.base ? entry.name : []))
     for (const name of deleted) this.#deleted.add(name)
     const left = [...new Set(deleted)].filter((name) => !removed.has(name))
     if (left.length > 0) {
       const outcome = removed.size > 0 ? 'your copies were kept' : 'nothing was deleted here'
-      const reason = spared.size > 0 ? ', because it also had files that were not fetched' : ''
-      this.#output.progress(`the job deleted ${filesText(left.length, left)}; ${outcome}${reason}`, 'warning')
+      this.#output.progress(`the job deleted ${filesText(left.length, left)}; ${outcome}`, 'warning')
     }
     const caches = cachesIn(entries)
     if (caches.length > 0)
@@ -129,6 +133,7 @@ export class FetchReport {
       ...(this.#deleted.size > 0 && { deleted: [...this.#deleted] }),
       ...(this.#removed.size > 0 && { removed: [...this.#removed] }),
       ...(this.#kept.length > 0 && { kept: this.#kept }),
+      ...(this.#displaced.length > 0 && { displaced: this.#displaced }),
     }
   }
 

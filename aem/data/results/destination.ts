@@ -34,6 +34,8 @@ export interface ReplacePolicy {
   divert?(name: string): string | undefined
   /** Renames a local file, once the result that takes its name has arrived. */
   setAside?(local: LocalFile): void
+  /** Called just before a result replaces a local file that has other contents. */
+  displace?(local: LocalFile, entry: FileEntry | LinkEntry): void
 }
 
 export interface DestinationOptions {
@@ -203,6 +205,7 @@ export class Destination {
       if (decision === 'conflict' || (local && fs.lstatSync(path, OPTIONAL)?.ctimeMs !== local.stats.ctimeMs)) continue
       if (temporary !== undefined) {
         if (local && decision === 'set-aside') policy.setAside?.(local)
+        else if (local) policy.displace?.(local, entry)
         fs.renameSync(temporary, path)
         policy.record?.(name, digest, entry, local)
         if (local) await this.#removeCopy(name, digest)

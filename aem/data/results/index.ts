@@ -1,4 +1,5 @@
 export { Destination, isUnchangedInput, staysInside, type Placement, type ReplacePolicy } from './destination.ts'
+export { DisplacedFiles, type DisplacedLimits } from './displaced-files.ts'
 export { download, type Download, type DownloadOptions } from './download.ts'
 export { listForDownload } from './download-listing.ts'
 export {

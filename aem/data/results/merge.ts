@@ -5,10 +5,11 @@ import { DATABASE_SUFFIXES, isWithin } from '../disk/index.ts'
 import { parentOf } from '../folders/index.ts'
 import { findDatabases, type DatabasePart } from './databases.ts'
 import { Destination, isUnchangedInput, type Decision, type DestinationOptions, type LocalFile } from './destination.ts'
+import type { DisplacedFiles } from './displaced-files.ts'
 import type { ResultEntry } from './entries.ts'
 import { identityOf, type JournalRecord } from './journal-file.ts'
 import type { Journal } from './journal.ts'
-import type { ListedEntry, ResultUnit } from './listing.ts'
+import { cachesIn, type ListedEntry, type ResultUnit } from './listing.ts'
 
 export interface FetchedJob {
   readonly id: JobId
@@ -24,6 +25,7 @@ interface MergeOptions extends Omit<DestinationOptions, 'policy'> {
   /** The journal's directory, as the user would write it. */
   readonly to: string
   readonly force?: boolean | undefined
+  readonly displacedFiles: Pick<DisplacedFiles, 'keep'>
   /** The later jobs that repeat some of the job's elements. */
   readonly partialReruns?: readonly JobId[]
   /** The earlier runs that supply the elements which the job does not repeat. */
@@ -45,7 +47,7 @@ export interface KeptFile {
 /**
  * Merges one job's results into a directory. The job may replace what it has seen, and delete that if only jobs wrote it.
  * An earlier result that it has not seen gives up its name and is kept, unless its job ran in parallel. Any other
- * local file stays as it is.
+ * local file stays as it is. The versions that are replaced or deleted go to `DisplacedFiles`.
  */
 export class Merge {
   readonly destination: Destination
@@ -53,8 +55,8 @@ export class Merge {
   readonly removed = new Set<string>()
   /** The files that a job which ran in parallel wrote too, each with that job. */
   readonly contested = new Map<string, JobId>()
-  /** The results that the job deleted, but may have moved to a place that is not fetched. */
-  readonly spared = new Set<string>()
+  /** The files whose previous versions are in `DisplacedFiles`, apart from results that were merely updated. */
+  readonly displaced: string[] = []
   readonly #journal: Journal
   readonly #job: FetchedJob
   readonly #options: MergeOptions
@@ -68,6 +70,8 @@ export class Merge {
   /** Whether every unit has exited and could list and offer all its files. Otherwise nothing is deleted. */
   readonly #isWhole: boolean
   readonly #hasUnfetchedFiles: boolean
+  /** The digests of the results that are here. */
+  readonly #arrived = new Set<string>()
   /** The names for the job's files of a database that has also changed here. */
   readonly #diverted = new Map<string, string>()
   /** The local journals and logs that the job has applied to each database. They go when that is replaced. */
@@ -87,7 +91,7 @@ export class Merge {
       if (entry.type === 'file')
         this.#newestMs.set(unit.unitId, Math.max(entry.mtimeMs, this.#newestMs.get(unit.unitId) ?? 0))
     this.#isWhole = job.units.every(({ hasExited }) => hasExited) && !entries.some(({ entry }) => isGap(entry))
-    this.#hasUnfetchedFiles = entries.some(({ entry }) => mayHideMovedFiles(entry))
+    this.#hasUnfetchedFiles = cachesIn(entries).length > 0 || entries.some(({ entry }) => entry.type === 'skipped')
     this.destination = new Destination(options.to, {
       ...options,
       policy: {
@@ -95,6 +99,7 @@ export class Merge {
         record: (name, digest, entry, previous) => this.#record(name, digest, entry, previous),
         divert: (name) => this.#diverted.get(name),
         setAside: (local) => this.#setAside(local),
+        displace: (local, entry) => this.#replace(local, entry),
       },
     })
   }
@@ -233,10 +238,8 @@ export class Merge {
   }
 
   #record(name: string, digest: string, entry: ResultEntry, previous: LocalFile | undefined): void {
-    for (const log of this.#takeAppliedLogs(name)) {
-      this.destination.unlink(log.name)
-      this.removed.add(log.name)
-    }
+    for (const log of this.#takeAppliedLogs(name)) this.#remove(log)
+    this.#arrived.add(digest)
     const known = this.#journal.recordOf(name)
     const { id: job, submittedAtMs } = this.#job
     const isFromLaterJob = known && (this.#isFromSuccessor(known) || (known.submittedAtMs ?? 0) > submittedAtMs)
@@ -248,6 +251,32 @@ export class Merge {
     const isProvisional = !writer?.hasExited && !entry.base && name === entry.name
     const flags = { ...(isGenerated && { isGenerated }), ...(isProvisional && { isProvisional }) }
     this.#journal.add({ name, digest, job, submittedAtMs, unit: writer?.unitId, identity: identityOf(stats), ...flags })
+  }
+
+  /** Keeps the version that a result is about to replace. An ordinary update of a result is worth no copy and no note. */
+  #replace(local: LocalFile, entry: ResultEntry): void {
+    const { name, digest, stats } = local
+    const known = this.#journal.recordOf(name)
+    const isResult = known?.isGenerated && known.digest === digest
+    const isUpdate = isResult && !this.#hasUnfetchedFiles && (entry.type === 'file' || stats.isSymbolicLink())
+    if (isUpdate) this.#options.displacedFiles.keep(join(this.destination.root, name), name, { mayCopy: false })
+    else this.#displace(local)
+  }
+
+  #remove(local: LocalFile): void {
+    // A file that the job only renamed is here under its new name.
+    if (!this.#arrived.has(local.digest) && !this.#displace(local)) return
+    this.destination.unlink(local.name)
+    this.removed.add(local.name)
+  }
+
+  /** Keeps a version outside the folder. If that fails, sets it aside in the folder and returns false. */
+  #displace(local: LocalFile): boolean {
+    const { name } = local
+    const isKept = this.#options.displacedFiles.keep(join(this.destination.root, name), name, { mayCopy: true })
+    if (isKept) this.displaced.push(name)
+    else this.#setAside(local)
+    return isKept
   }
 
   #setAside({ name, digest, stats }: LocalFile): void {
@@ -289,11 +318,8 @@ export class Merge {
     // A sandbox can also lose files, so absence counts only if something at least as new has survived there.
     const isOutlived = Math.floor(local.stats.mtimeMs) <= (this.#newestMs.get(known.unit) ?? -Infinity)
     const isDeleted = (this.#isOwn(known) && isOutlived) || this.#wasSent(local, entry)
-    if (isDeleted && !this.#hasUnfetchedFiles) {
-      this.destination.unlink(name)
-      this.removed.add(name)
-    } else if (this.#isOwn(known) || this.#isFromEarlierAttempt(known)) this.#setAside(local)
-    else if (isDeleted) this.spared.add(name)
+    if (isDeleted) this.#remove(local)
+    else if (this.#isOwn(known) || this.#isFromEarlierAttempt(known)) this.#setAside(local)
   }
 
   #wasSent(local: LocalFile, entry: ResultEntry): boolean {
@@ -327,9 +353,4 @@ function isGap(entry: ResultEntry): boolean {
 /** Returns whether two ids name the same job, or an array and one of its elements. */
 function isPartOf(one: JobId, other: JobId): boolean {
   return one === other || one.startsWith(`${other}_`) || other.startsWith(`${one}_`)
-}
-
-/** Returns whether an entry stands for a place that is not fetched, and that a program may move its files to. */
-function mayHideMovedFiles({ type, name }: ResultEntry): boolean {
-  return type === 'cache' ? /(^|\/)\.cache$/.test(name) : type === 'skipped' && (name === '~' || name === '..')
 }

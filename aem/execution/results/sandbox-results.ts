@@ -16,7 +16,6 @@ import { damagedResults, mayBeTruncated, requireWhole } from './damage.ts'
 import { FileOpener } from './open-within.ts'
 import { isCache } from './sandbox-walk.ts'
 import type { Selector } from './selector.ts'
-import { strayPlacesOf } from './stray-markers.ts'
 
 /** The results of one unit, in its sandbox or in a backup. */
 export interface UnitResults {
@@ -48,17 +47,13 @@ export class SandboxResults implements UnitResults {
       throw thrown instanceof SyntaxError ? damagedResults('its list of results is unreadable', thrown) : thrown
     })
     const isSuspect = mayBeTruncated(this.#directory)
-    let hasDeletions = false
     for (const entry of entries) {
       if (isSuspect && (!selector || selector.match(entry))) requireWhole(this.#directory, entry)
-      hasDeletions ||= entry.type === 'deleted'
       const isNamed = entry.type === 'cache' && selector?.names(entry.name)
       if (isNamed) await all.pushAll(await contentsOf(this.#directory.work, entry.name))
       else all.push(entry)
       if (slice.isOver) await slice.next()
     }
-    // A deleted file may have moved to such a place, so the owner must keep its copy.
-    if (hasDeletions && this.#order.folder?.here) await all.pushAll(strayPlacesOf(this.#directory))
     // The owner removes such a directory only if a job created it and nothing is left in it.
     const removed = this.#order.folder?.here && !this.#order.overlay ? removedDirectories : []
     const room = Math.max(0, ENTRIES_COUNT_MAX - entries.length)

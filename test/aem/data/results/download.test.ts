@@ -14,6 +14,7 @@ import { Readable } from 'node:stream'
 import { beforeEach, expect, test } from 'vitest'
 import { Selector } from '../../../../aem/execution/results/index.ts'
 import {
+  DisplacedFiles,
   download,
   encodeFiles,
   Journal,
@@ -35,6 +36,8 @@ type Result = ResultEntry & { readonly text?: string }
 let root: string
 let stateDir: string
 let requested: string[]
+/** The previous versions that the last fetch has kept outside the folder, and the names that it reports. */
+let displaced: { readonly tree: object; readonly reported: readonly string[] }
 
 beforeEach(() => {
   ;[root, stateDir, requested] = [temporaryDirectory(), temporaryDirectory(), []]
@@ -58,6 +61,7 @@ async function fetch(
     to = root,
     pipeline = undefined as string[] | undefined,
     completes = [] as string[],
+    force = false,
   } = {},
   attempt = 1,
 ): Promise<Download> {
@@ -93,8 +97,11 @@ async function fetch(
   )
   const journal = new Journal(stateDir, to)
   const isIgnored = (name: string): boolean => isIgnoredIn(to, join(to, name))
+  const displacedFiles = new DisplacedFiles(stateDir)
   const merge = new Merge(journal, job, entries, {
     to,
+    force,
+    displacedFiles,
     suffix: '.job',
     completedRuns: completes.map(idOf),
     parallel: pipeline && { pipeline: pipeline.map(idOf) },
@@ -109,6 +116,7 @@ async function fetch(
   if (hasExited) merge.markFetched()
   else merge.markPartlyFetched()
   journal.save()
+  displaced = { tree: displacedFiles.directory ? treeOf(displacedFiles.directory) : {}, reported: merge.displaced }
   return result
 }
 
@@ -309,15 +317,43 @@ test('a partial rerun deletes only the results of the elements that it repeats',
   expect(treeOf(root)).toEqual({ other: 'a', whole: 'b' })
 })
 
-test.each<[Result, string[]]>([
-  [{ type: 'cache', name: '.cache' }, ['result']],
-  [{ type: 'skipped', name: '~', reason: '', isError: false }, ['result']],
-  [{ type: 'cache', name: '__pycache__' }, []],
-  [{ type: 'cache', name: '.git' }, []],
-])('a deleted result stays if it may have moved to what is not fetched: %j', async (unfetched, left) => {
-  await fetch([[file('result', 'a')]])
-  await fetch([[{ type: 'deleted', name: 'result', ...sent('result') }, unfetched]], { id: 'b' })
-  expect(readdirSync(root)).toEqual(left)
+const deletion = (name: string): Result => ({ type: 'deleted', name, ...sent(name) })
+const linkToCache = (name: string): Result => ({ type: 'link', name, target: '.cache/1', ...sent(name) })
+const rewrite = (name: string): Result => file(name, 'new', sent(name))
+
+test.each<[string, string, (name: string) => Result[], object, boolean]>([
+  ['deletes', 'result', (name) => [deletion(name)], { own: 'own' }, true],
+  ['links', 'result', (name) => [linkToCache(name)], { own: 'own', result: '-> .cache/1' }, true],
+  ['links', 'own', (name) => [linkToCache(name)], { own: '-> .cache/1', result: 'result' }, true],
+  ['rewrites', 'own', (name) => [rewrite(name)], { own: 'new', result: 'result' }, true],
+  ['rewrites', 'result', (name) => [rewrite(name)], { own: 'own', result: 'new' }, false],
+  [
+    'stashes',
+    'result',
+    (name) => [rewrite(name), { type: 'cache', name: '.git' }],
+    { own: 'own', result: 'new' },
+    true,
+  ],
+])('if a job %s the file %s, the previous version is kept outside', async (_, name, results, tree, isReported) => {
+  folderWith({ own: 'own' }, root)
+  await fetch([[file('result', 'result')]])
+  await fetch([results(name)], { id: 'b' })
+  expect(treeOf(root)).toEqual(tree)
+  expect(displaced).toEqual({ tree: { [name]: name }, reported: isReported ? [name] : [] })
+})
+
+test('a result that the job only renamed is not kept twice', async () => {
+  await fetch([[file('a', 'result')]])
+  await fetch([[deletion('a'), file('b', 'result')]], { id: 'b' })
+  expect([treeOf(root), displaced.tree]).toEqual([{ b: 'result' }, {}])
+})
+
+test('previous versions stay in the folder if they cannot be kept outside', async () => {
+  folderWith({ own: 'own' }, root)
+  folderWith({ displaced: 'not a directory' }, stateDir)
+  await fetch([[file('gone', 'a'), file('updated', 'a')]])
+  await fetch([[deletion('gone'), rewrite('own'), rewrite('updated')]], { id: 'b' })
+  expect(treeOf(root)).toEqual({ 'gone.roost-a': 'a', own: 'new', 'own.roost-edited': 'own', updated: 'new' })
 })
 
 test('a result may turn from a file into a directory, and back', async () => {
