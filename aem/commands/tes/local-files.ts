@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { existsSync, realpathSync, statSync } from 'node:fs'
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
+import { partNameFor } from '../../../lib/common/disk/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError, isWithin } from '../../data/disk/index.ts'
 import { isPrivate } from '../../data/folders/scan/index.ts'
@@ -52,7 +53,7 @@ export class LocalFiles {
   /** Creates or replaces a file atomically. A link in its place is replaced, so that its target stays as it is. */
   async write(path: string, bytes: AsyncIterable<Uint8Array>, mode: number): Promise<void> {
     const directory = this.check(dirname(path))
-    const temporary = join(directory, `.roost-${randomUUID()}`)
+    const temporary = join(directory, partNameFor(randomUUID()))
     await this.makeDirectory(directory)
     try {
       await writeFile(temporary, bytes, { flag: 'wx', mode, flush: true }).catch(unwritable(path))

@@ -1,10 +1,12 @@
 import { createHash, randomUUID } from 'node:crypto'
 import * as fs from 'node:fs'
 import { dirname, join, posix } from 'node:path'
+import { isAbandonedPart, isPartName, partNameFor } from '../../../lib/common/disk/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { isSafeName } from '../disk/index.ts'
 import type { FileEntry, LinkEntry, ResultEntry } from './entries.ts'
 import { readRange, sha256Of } from './file-io.ts'
+import { ignoringErrors } from './journal-file.ts'
 
 /** Times pass through floating-point seconds when they are set, which loses a few microseconds. */
 const MTIME_TOLERANCE_MS = 0.01
@@ -84,6 +86,7 @@ export class Destination {
       const stats = (this.#options.followsLinks || name === '.' ? fs.statSync : fs.lstatSync)(path, OPTIONAL)
       if (stats && !stats.isDirectory()) continue
       if (!stats) fs.mkdirSync(path, { mode: safeMode(mode) | 0o700, recursive: true })
+      else removeAbandonedParts(path)
       this.#directories.set(name, candidate)
       return candidate
     }
@@ -236,7 +239,7 @@ export class Destination {
   }
 
   #temporaryFor(name: string): string {
-    return join(this.root, this.#parentOf(name), `.roost-${randomUUID()}`)
+    return join(this.root, this.#parentOf(name), partNameFor(randomUUID()))
   }
 
   /** Describes a local entry. The digest is empty for a directory or a special file, which is never replaced. */
@@ -255,6 +258,14 @@ export class Destination {
 }
 
 const OPTIONAL = { throwIfNoEntry: false } as const
+
+/** Removes what killed downloads have left in a directory. One that cannot be listed may still be writable. */
+function removeAbandonedParts(directory: string): void {
+  for (const name of ignoringErrors(() => fs.readdirSync(directory)) ?? []) {
+    const path = join(directory, name)
+    if (isPartName(name)) ignoringErrors(() => isAbandonedPart(path) && fs.unlinkSync(path))
+  }
+}
 
 function* alternativesTo(name: string, suffix: string): Generator<string, never, void> {
   for (let count = 1; ; count++) yield withSuffix(name, count === 1 ? suffix : `${suffix}-${count}`)
@@ -291,6 +302,12 @@ export function isUnchangedInput(
   if (base === undefined) return false
   if (base.target !== undefined) return digest === linkDigest(base.target)
   return stats.isFile() && stats.size === base.bytes && Math.abs(mtimeMs - base.mtimeMs) < MTIME_TOLERANCE_MS
+}
+
+/** Returns whether a local file has the time of a result but is shorter. A power cut soon after a download leaves that. */
+export function isTornCopy({ stats }: LocalFile, entry: ResultEntry): boolean {
+  if (entry.type !== 'file' || !stats.isFile() || stats.size >= entry.bytes) return false
+  return Math.abs(stats.mtimeMs - entry.mtimeMs) < MTIME_TOLERANCE_MS
 }
 
 /** Returns whether a link points into its tree. `..` may only come first, because it could follow another link. */

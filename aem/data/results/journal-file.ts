@@ -128,6 +128,12 @@ export function identityOf(stats: fs.Stats): string | undefined {
   return stats.birthtimeMs > 0 ? `${stats.ino} ${stats.birthtimeMs}` : undefined
 }
 
+/** Returns whether a file is shorter than it was recorded, although nothing has written to it since. */
+export function hasLostData({ identity = '' }: JournalRecord, { ino, mtimeMs, size }: fs.Stats): boolean {
+  const prefix = `${ino} ${mtimeMs} `
+  return identity.startsWith(prefix) && size < Number(identity.slice(prefix.length))
+}
+
 /** Returns the identity of the directory at a path, if it exists and its file system stores creation times. */
 export function directoryIdentityOf(path: string): string | undefined {
   return ignoringErrors(() => identityOf(fs.statSync(path)))

@@ -4,10 +4,17 @@ import { parseElementId, parseUnitId, submittedIdOf, type JobId, type UnitId } f
 import { DATABASE_SUFFIXES, isWithin } from '../disk/index.ts'
 import { parentOf } from '../folders/index.ts'
 import { findDatabases, type DatabasePart } from './databases.ts'
-import { Destination, isUnchangedInput, type Decision, type DestinationOptions, type LocalFile } from './destination.ts'
+import {
+  Destination,
+  isTornCopy,
+  isUnchangedInput,
+  type Decision,
+  type DestinationOptions,
+  type LocalFile,
+} from './destination.ts'
 import type { DisplacedFiles } from './displaced-files.ts'
 import type { ResultEntry } from './entries.ts'
-import { identityOf, type JournalRecord } from './journal-file.ts'
+import { hasLostData, identityOf, type JournalRecord } from './journal-file.ts'
 import type { Journal } from './journal.ts'
 import { cachesIn, type ListedEntry, type ResultUnit } from './listing.ts'
 
@@ -205,7 +212,7 @@ export class Merge {
       const isEditedResult = known && known.digest !== local.digest && this.#options.isIgnored(local.name)
       return isEditedResult ? 'set-aside' : 'replace'
     }
-    if (known?.digest !== local.digest) return 'conflict'
+    if (known?.digest !== local.digest) return this.#isTorn(local, entry) ? 'replace' : 'conflict'
     if (this.#isFromSuccessor(known) || this.#isFromRerun(known, entry)) return 'keep'
     if (this.#isOwn(known)) return 'replace'
     if (!updates || known.isSetAside) return 'conflict'
@@ -216,6 +223,13 @@ export class Merge {
       return 'conflict'
     }
     return (known.submittedAtMs ?? known.atMs) < submittedAtMs ? 'set-aside' : 'conflict'
+  }
+
+  /** A result from a clock that is ahead has another time here, which only its record has. */
+  #isTorn(local: LocalFile, entry: ResultEntry): boolean {
+    const known = this.#journal.recordOf(local.name)
+    if (known?.digest === local.digest) return false
+    return isTornCopy(local, entry) || (known !== undefined && this.#isOwn(known) && hasLostData(known, local.stats))
   }
 
   /** A job could not have seen a result that was written after its submission, or by another step of its pipeline. */
@@ -247,7 +261,8 @@ export class Merge {
     const writer = this.#writers.get(entry)
     const stats = lstatSync(join(this.destination.root, name))
     if (stats.isFile()) this.#lastWriteMs = Math.max(this.#lastWriteMs, stats.mtimeMs)
-    const isGenerated = previous ? known?.isGenerated && known.digest === previous.digest : !entry.base
+    const isNew = !previous || (previous.digest !== digest && this.#isTorn(previous, entry))
+    const isGenerated = isNew ? !entry.base : known?.isGenerated && known.digest === previous.digest
     const isProvisional = !writer?.hasExited && !entry.base && name === entry.name
     const flags = { ...(isGenerated && { isGenerated }), ...(isProvisional && { isProvisional }) }
     this.#journal.add({ name, digest, job, submittedAtMs, unit: writer?.unitId, identity: identityOf(stats), ...flags })

@@ -1,5 +1,6 @@
 import { existsSync, lstatSync, realpathSync, statSync, type Stats } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
+import { isPartName } from '../../../../lib/common/disk/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { isWithin } from '../../disk/index.ts'
 import {
@@ -137,7 +138,7 @@ class Selector {
       }
       const [path, file] = [directory.name + name, `${directory.file === '/' ? '' : directory.file}/${name}`]
       const stats = lstatSync(diskPath(file), { throwIfNoEntry: false })
-      if (stats === undefined) continue
+      if (stats === undefined || isPartName(name)) continue
       const isDirectory = stats.isDirectory()
       const isIgnored = rules.ignores(name, isDirectory) && (isDirectory || !isPartOfSentDatabase(name, names, rules))
       const isResult = isIgnored && earlier?.includes(path, stats) && !rules.ignoresWithoutGit(name, isDirectory)

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
   readdirSync,
@@ -6,6 +7,7 @@ import {
   rmSync,
   statSync,
   symlinkSync,
+  truncateSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs'
@@ -26,6 +28,7 @@ import {
   type ResultEntry,
   type ResultSource,
 } from '../../../../aem/data/results/index.ts'
+import { partNameFor } from '../../../../lib/common/disk/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 import { isIgnoredIn, selectFiles, type Selection } from '../../../../aem/data/folders/scan/index.ts'
 import { folderWith } from '../folders/fixture.ts'
@@ -220,6 +223,35 @@ test('keeps a result whose name is a directory here, or leaves no room for a suf
 test('refuses more data than was listed, and leaves no partial file', async () => {
   const { skipped } = await fetch([[file('good', 'fine'), file('bad', 'too long', { bytes: 2 })]])
   expect([skipped[0]?.error?.code, treeOf(root)]).toEqual(['MESSAGE_MALFORMED', { good: 'fine' }])
+})
+
+test('partial files are never sent, and the next fetch removes those of a killed one', async () => {
+  const [abandoned, active] = [partNameFor('a', { isAbandoned: true }), partNameFor('b')]
+  folderWith({ [abandoned]: '', [`out/${abandoned}`]: '', [active]: '' }, root)
+  expect((await select()).entries).toMatchObject([{ path: 'out' }])
+  await fetch([[file('out/a', 'a')]])
+  expect(treeOf(root)).toEqual({ [active]: '', 'out/a': 'a' })
+})
+
+test.each([
+  { why: 'with its record', mtimeMs: 1e12 },
+  { why: 'without its record', mtimeMs: 1e12, losesJournal: true },
+  { why: 'from a clock that is ahead', mtimeMs: 1e13 },
+])('a result that a power cut has emptied is fetched again, $why', async ({ mtimeMs, losesJournal }) => {
+  const [path, results] = [join(root, 'model'), [file('model', 'whole', { mtimeMs })]]
+  await fetch([results])
+  execFileSync('sh', ['-c', 'touch -r "$0" "$1"; : >"$0"; touch -r "$1" "$0"', path, join(stateDir, 'time')])
+  if (losesJournal) rmSync(join(stateDir, 'results'), { recursive: true })
+  await fetch([results])
+  expect(treeOf(root)).toEqual({ model: 'whole' })
+  expect(new Journal(stateDir, root).recordOf('model')?.isGenerated).toBe(true)
+})
+
+test('a result that the user has emptied is a conflict', async () => {
+  await fetch([[file('log', 'whole')]])
+  truncateSync(join(root, 'log'))
+  await fetch([[file('log', 'whole')]])
+  expect(treeOf(root)).toEqual({ log: '', 'log.job': 'whole' })
 })
 
 test('files in a git directory are selected only by name', async () => {
