@@ -21,6 +21,7 @@ export async function selectJobFiles(
   const isTaken = (path: string): boolean => named.has(path) || reserved.some((other) => isWithin(path, other))
   const earlier: EarlierResults = {
     includes: (path, stats) => !job.fresh && !isTaken(path) && journal.includes(path, stats),
+    isUntouched: (path, stats) => journal.isUntouched(path, stats),
     isSetAside: (path) => journal.isSetAside(path),
     laterTimesOf: (path, stats) => journal.laterTimesOf(path, stats),
   }

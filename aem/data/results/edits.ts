@@ -16,6 +16,7 @@ export async function touchEdits(journal: Journal): Promise<string[]> {
   if (!hasBuildFile(journal.directory)) return []
   const earlier: EarlierResults = {
     includes: () => false,
+    isUntouched: () => false,
     isSetAside: (name) => journal.isSetAside(name),
     laterTimesOf: (name, stats) => journal.laterTimesOf(name, stats),
   }

@@ -48,6 +48,8 @@ export interface Selection {
 export interface EarlierResults {
   /** Returns whether an entry is a result, even an edited or renamed one, or a directory that may hold some. */
   includes(path: string, stats: Stats): boolean
+  /** Returns whether a file is still the result that was fetched under its name. */
+  isUntouched(path: string, stats: Stats): boolean
   /** Returns whether a file is an old version that was kept beside a newer result. */
   isSetAside(path: string): boolean
   /** Returns the times that a file must have at least, so that build tools notice that it was edited. */
@@ -92,7 +94,7 @@ class Selector {
   readonly #slice: TimeSlice
   readonly #entries = new Map<string, LocalEntry>()
   readonly #ignored = new Set<string>()
-  readonly #results: string[] = []
+  readonly #results = new Set<string>()
   readonly #special = new Set<string>()
   readonly #withheld = new Set<string>()
 
@@ -106,7 +108,7 @@ class Selector {
     return {
       entries,
       ignored: [...this.#ignored].filter((path) => !this.#entries.has(path.replace(/\/$/, ''))),
-      results: this.#results.flatMap((path) => this.#entries.get(path) ?? []),
+      results: [...this.#results].flatMap((path) => this.#entries.get(path) ?? []),
       special: [...this.#special],
       withheld: [...this.#withheld],
       outwardLinks: entries.filter(pointsOutward).map(({ path }) => path),
@@ -146,7 +148,7 @@ class Selector {
       else if (isDirectory && isPrivate(file)) this.#withheld.add(`${path}/`)
       else {
         this.#add(path, file, stats, top)
-        if (isResult) this.#results.push(path)
+        if (isResult) this.#results.add(path)
         if (isDirectory) await this.#walk({ name: `${path}/`, file }, rules.below(name), top, earlier)
       }
     }
@@ -177,7 +179,10 @@ class Selector {
 
   #set(entry: LocalEntry): void {
     const before = this.#entries.get(entry.path)
-    if (before && before.type !== 'link' && sourceOf(before) !== sourceOf(entry))
+    const isClash = before && before.type !== 'link' && sourceOf(before) !== sourceOf(entry)
+    // If a job changes an input from outside the folder, its version comes back into the folder under the same name.
+    if (isClash && this.#isFetchedCopy(before)) this.#results.delete(entry.path)
+    else if (isClash)
       throw new RoostError('USAGE', `two inputs are named ${entry.path}: ${sourceOf(before)} and ${sourceOf(entry)}`, {
         hint: 'rename one, or send the directory that contains both',
       })
@@ -185,6 +190,11 @@ class Selector {
       throw new RoostError('MESSAGE_TOO_LARGE', `cannot send more than ${ENTRIES_COUNT_MAX} files and directories`, {
         hint: 'list unneeded directories in .roostignore, or pack small files into an archive',
       })
+  }
+
+  #isFetchedCopy(entry: LocalEntry): boolean {
+    if (entry.type !== 'file') return false
+    return this.#options.earlier?.isUntouched(entry.path, lstatSync(diskPath(entry.file))) ?? false
   }
 }
 

@@ -291,6 +291,19 @@ test('a version that was set aside stays here, with the log of its database', as
   expect((await select()).entries).toMatchObject([{ path: 'db' }])
 })
 
+test('an input from outside the folder takes precedence over its fetched copy, unless that was edited', async () => {
+  const outside = join(realpathSync(folderWith({ cfg: 'mine' })), 'cfg')
+  const inputs = [
+    { name: '.', file: root },
+    { name: 'cfg', file: outside },
+  ]
+  const selectBoth = (): Promise<Selection> => selectFiles(inputs, { earlier: new Journal(stateDir, root) })
+  await fetch([[file('cfg', 'changed', { base: { bytes: 4, mtimeMs: 1 } })]])
+  expect((await selectBoth()).entries).toMatchObject([{ path: 'cfg', file: outside }])
+  folderWith({ cfg: 'edited' }, root)
+  await expect(selectBoth()).rejects.toThrow('two inputs are named cfg')
+})
+
 const [OLD_DB, NEW_DB] = ['SQLite format 3\0old', 'SQLite format 3\0new']
 
 test('an ignored log travels with its database, and goes once the job has applied it', async () => {
