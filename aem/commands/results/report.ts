@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { RoostError, type Plain } from '../../../overlay/index.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
 import {
@@ -153,8 +153,12 @@ export class FetchReport {
         this.fail(new RoostError('CONFLICT', `${local} already exists`, { hint: 'use --force to overwrite it' }))
       }
     }
-    const isUnsent = conflicts.some(({ entry, name }) => !entry.base && !this.#contested.has(name))
-    const advice = isUnsent ? '; to let a job update a file, send it with --in' : ''
+    const others = conflicts.filter(({ name, placement }) => !isBelowObstacle(name, placement.name))
+    const isUnsent = others.some(({ entry, name }) => !entry.base && !this.#contested.has(name))
+    const advice =
+      (others.length < conflicts.length
+        ? ', which writes through your links to directories; move anything else out of the way'
+        : '') + (isUnsent ? '; to let a job update a file, send it with --in' : '')
     const hint = `compare them, or take the job's with \`roost get ${shortId(id)} --force\`${advice}`
     if (conflicts.length > 0)
       this.fail(new RoostError('CONFLICT', `kept both versions of ${filesText(conflicts.length)}`, { hint }))
@@ -182,8 +186,13 @@ export class FetchReport {
   }
 }
 
+/** Returns whether a result is in another directory, because a link or a file has the name of its own. */
+function isBelowObstacle(wanted: string, actual: string): boolean {
+  return dirname(wanted) !== dirname(actual)
+}
+
 function conflictReason(wanted: string, actual: string, base: object | undefined): string {
-  if (basename(wanted) === basename(actual)) return 'is below a link or a file here'
+  if (isBelowObstacle(wanted, actual)) return 'is below a link or a file here'
   return base ? 'has changed here since the job was submitted' : 'exists here but was not sent with the job'
 }
 

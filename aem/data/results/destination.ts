@@ -3,7 +3,7 @@ import * as fs from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { isAbandonedPart, isPartName, partNameFor } from '../../../lib/common/disk/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { isSafeName } from '../disk/index.ts'
+import { isSafeName, isWithin } from '../disk/index.ts'
 import type { FileEntry, LinkEntry, ResultEntry } from './entries.ts'
 import { readRange, sha256Of } from './file-io.ts'
 import { ignoringErrors } from './journal-file.ts'
@@ -46,6 +46,8 @@ export interface DestinationOptions {
   readonly suffix?: string | undefined
   /** Follows local links to directories. Only safe if the user chose the names. */
   readonly followsLinks?: boolean
+  /** Writes through a link that would give a directory the suffix, if that is safe; see `#isSafeLink`. */
+  readonly force?: boolean | undefined
 }
 
 export interface Placement {
@@ -63,7 +65,7 @@ export interface IncomingFile {
 }
 
 /**
- * A directory that receives untrusted results. Files appear atomically, by a rename. Nothing is written through a link.
+ * A directory that receives untrusted results. Files appear atomically, by a rename. By default, nothing is written through a link.
  */
 export class Destination {
   readonly root: string
@@ -84,7 +86,9 @@ export class Destination {
     for (const candidate of name === '.' ? [name] : this.#candidates(name)) {
       const path = join(this.root, candidate)
       const stats = (this.#options.followsLinks || name === '.' ? fs.statSync : fs.lstatSync)(path, OPTIONAL)
-      if (stats && !stats.isDirectory()) continue
+      const { force, suffix } = this.#options
+      const isFollowed = force && suffix !== undefined && stats?.isSymbolicLink() && this.#isSafeLink(candidate)
+      if (stats && !stats.isDirectory() && !isFollowed) continue
       if (!stats) fs.mkdirSync(path, { mode: safeMode(mode) | 0o700, recursive: true })
       else removeAbandonedParts(path)
       this.#directories.set(name, candidate)
@@ -230,6 +234,18 @@ export class Destination {
     yield first
     const { suffix } = this.#options
     if (suffix !== undefined) yield* alternativesTo(first, suffix)
+  }
+
+  /**
+   * Returns whether a link leads to a directory that the user has chosen or that a job may write to anyway. Results never
+   * include a link that points outside, but one that seems to stay inside could lead to a repository or through another link.
+   */
+  #isSafeLink(name: string): boolean {
+    const path = join(this.root, name)
+    if (!ignoringErrors(() => fs.statSync(path).isDirectory())) return false
+    if (!staysInside({ type: 'link', name, target: fs.readlinkSync(path) })) return true
+    const [real, root] = [fs.realpathSync.native(path), fs.realpathSync.native(this.root)]
+    return isWithin(real, root) && !/\/\.git(\/|$)/i.test(real.slice(root.length))
   }
 
   #parentOf(name: string): string {

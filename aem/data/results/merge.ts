@@ -31,7 +31,6 @@ export interface FetchedJob {
 interface MergeOptions extends Omit<DestinationOptions, 'policy'> {
   /** The journal's directory, as the user would write it. */
   readonly to: string
-  readonly force?: boolean | undefined
   readonly displacedFiles: Pick<DisplacedFiles, 'keep'>
   /** The later jobs that repeat some of the job's elements. */
   readonly partialReruns?: readonly JobId[]

@@ -211,6 +211,18 @@ test('neither names nor links lead out of the directory', async () => {
   expect([treeOf(outside), treeOf(root)]).toEqual([{}, { exit: `-> ${outside}`, 'exit.job/x': '!' }])
 })
 
+test("--force writes through the user's links, but not through a job's link to a repository or out of the folder", async () => {
+  const outside = folderWith({ 'data/': '', 'private/': '' })
+  folderWith({ '.git/': '', 'v2/': '' }, root)
+  symlinkSync(join(outside, 'data'), join(root, 'data'))
+  symlinkSync('v2', join(root, 'current'))
+  const links = Object.entries({ git: '.git', 'data/up': '../private' })
+  const files = ['data', 'current', 'git', 'data/up'].map((name) => file(`${name}/x`, name))
+  await fetch([[...links.map(([name, target]): Result => ({ type: 'link', name, target })), ...files]], { force: true })
+  expect(treeOf(outside)).toEqual({ 'data/x': 'data', 'data/up': '-> ../private', 'data/up.job/x': 'data/up' })
+  expect(treeOf(root)).toMatchObject({ 'v2/x': 'current', 'git.job/x': 'git' })
+})
+
 test('keeps a result whose name is a directory here, or leaves no room for a suffix', async () => {
   const long = 'é'.repeat(127)
   await fetch([
