@@ -132,6 +132,7 @@ export const OUT_OF_REACH: readonly (readonly [place: string, test: string | und
   ['aem/data/results/displaced-files.ts KEPT_MS', 'aem/data/results/displaced-files'],
   ['aem/data/results/displaced-files.ts KEPT_BYTES_MAX', 'aem/data/results/displaced-files'],
   ['aem/data/results/displaced-files.ts KEPT_COUNT_MAX', 'aem/data/results/displaced-files'],
+  ['aem/data/results/displaced-files.ts MINOR_BYTES_MAX', 'aem/data/results/displaced-files'],
   ['aem/data/results/entry-list.ts PAGE_COUNT', 'aem/data/results/entry-list'],
   ['aem/data/results/entry-list.ts RUN_COUNT', 'aem/data/results/entry-list'],
   ['aem/data/results/paged-listing.ts LISTING_PAGE_COUNT', 'aem/service/results/inherited-results'],

@@ -10,11 +10,14 @@ import { ignoringErrors } from './journal-file.ts'
 const KEPT_MS = 7 * 24 * 3_600_000
 /** How much is kept from earlier commands, and how much one fetch copies from another file system. */
 const KEPT_BYTES_MAX = 1024 ** 3
+/** How much one fetch copies of files that are unlikely to be missed. More would slow down every run of a build. */
+const MINOR_BYTES_MAX = 16 * 1024 ** 2
 /** How many files are kept from earlier commands. A fetch that displaces a file reads the size of each. */
 const KEPT_COUNT_MAX = 10_000
 
 export interface DisplacedLimits {
   readonly bytesMax?: number
+  readonly minorBytesMax?: number
   readonly countMax?: number
   /** Files that were displaced since this time are never removed. Default: the start of the command. */
   readonly sinceMs?: number
@@ -30,18 +33,24 @@ export class DisplacedFiles {
 
   constructor(stateDir: string | undefined, limits: DisplacedLimits = {}) {
     this.#root = stateDir === undefined ? undefined : join(stateDir, 'displaced')
-    this.#limits = { bytesMax: KEPT_BYTES_MAX, countMax: KEPT_COUNT_MAX, sinceMs: performance.timeOrigin, ...limits }
+    this.#limits = {
+      bytesMax: KEPT_BYTES_MAX,
+      minorBytesMax: MINOR_BYTES_MAX,
+      countMax: KEPT_COUNT_MAX,
+      sinceMs: performance.timeOrigin,
+      ...limits,
+    }
   }
 
-  /** Keeps the file or link at `path`, and leaves it in place. Returns false if it cannot. Only `mayCopy` takes new space. */
-  keep(path: string, name: string, { mayCopy }: { readonly mayCopy: boolean }): boolean {
+  /** Keeps the file or link at `path`, and leaves it in place. Returns false if it cannot. */
+  keep(path: string, name: string, { isMinor = false } = {}): boolean {
     if (this.#root === undefined) return false
     try {
       this.directory ??= this.#makeDirectory(this.#root)
       const [kept, stats] = [join(this.directory, name), fs.lstatSync(path)]
       fs.mkdirSync(dirname(kept), { recursive: true })
       if (stats.isSymbolicLink()) fs.symlinkSync(fs.readlinkSync(path), kept)
-      else if (!tryLink(path, kept)) return mayCopy && this.#copy(path, kept, stats)
+      else if (!tryLink(path, kept)) return this.#copy(path, kept, stats, isMinor)
       return true
     } catch {
       // The state directory is full or read-only. The caller keeps the file in the folder instead.
@@ -54,8 +63,9 @@ export class DisplacedFiles {
     for (const { path, atMs } of this.#earlierFetches()) if (Date.now() - atMs > KEPT_MS) remove(path)
   }
 
-  #copy(path: string, kept: string, { size, atime, mtime }: fs.Stats): boolean {
-    if (this.#copiedBytes + size > this.#limits.bytesMax) return false
+  #copy(path: string, kept: string, { size, atime, mtime }: fs.Stats, isMinor: boolean): boolean {
+    const { bytesMax, minorBytesMax } = this.#limits
+    if (this.#copiedBytes + size > (isMinor ? minorBytesMax : bytesMax)) return false
     fs.copyFileSync(path, kept, fs.constants.COPYFILE_EXCL | fs.constants.COPYFILE_FICLONE)
     fs.utimesSync(kept, atime, mtime)
     this.#copiedBytes += size

@@ -267,29 +267,26 @@ export class Merge {
     this.#journal.add({ name, digest, job, submittedAtMs, unit: writer?.unitId, identity: identityOf(stats), ...flags })
   }
 
-  /** Keeps the version that a result is about to replace. An ordinary update of a result is worth no copy and no note. */
+  /** Keeps the version that a result is about to replace. An ordinary update of a result is worth no note. */
   #replace(local: LocalFile, entry: ResultEntry): void {
     const { name, digest, stats } = local
     const known = this.#journal.recordOf(name)
     const isResult = known?.isGenerated && known.digest === digest
     const isUpdate = isResult && !this.#hasUnfetchedFiles && (entry.type === 'file' || stats.isSymbolicLink())
-    if (isUpdate) this.#options.displacedFiles.keep(join(this.destination.root, name), name, { mayCopy: false })
-    else this.#displace(local)
+    if (isUpdate) this.#options.displacedFiles.keep(join(this.destination.root, name), name, { isMinor: true })
+    else if (!this.#keepOutside(local) && !this.#options.force) this.#setAside(local)
   }
 
   #remove(local: LocalFile): void {
     // A file that the job only renamed is here under its new name.
-    if (!this.#arrived.has(local.digest) && !this.#displace(local)) return
+    if (!this.#arrived.has(local.digest) && !this.#keepOutside(local)) return this.#setAside(local)
     this.destination.unlink(local.name)
     this.removed.add(local.name)
   }
 
-  /** Keeps a version outside the folder. If that fails, sets it aside in the folder and returns false. */
-  #displace(local: LocalFile): boolean {
-    const { name } = local
-    const isKept = this.#options.displacedFiles.keep(join(this.destination.root, name), name, { mayCopy: true })
+  #keepOutside({ name }: LocalFile): boolean {
+    const isKept = this.#options.displacedFiles.keep(join(this.destination.root, name), name)
     if (isKept) this.displaced.push(name)
-    else this.#setAside(local)
     return isKept
   }
 

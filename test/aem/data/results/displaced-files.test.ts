@@ -15,7 +15,7 @@ beforeEach(() => {
 /** Keeps files as a fetch would that ran some days ago, and returns its directory. */
 function keep(files: Record<string, string>, daysAgo: number, limits: DisplacedLimits = {}): string {
   const [folder, displaced] = [folderWith(files), new DisplacedFiles(stateDir, limits)]
-  for (const name of Object.keys(files)) expect(displaced.keep(join(folder, name), name, { mayCopy: false })).toBe(true)
+  for (const name of Object.keys(files)) expect(displaced.keep(join(folder, name), name)).toBe(true)
   const time = new Date(Date.now() - daysAgo * 24 * 3_600_000)
   utimesSync(displaced.directory!, time, time)
   return displaced.directory!
@@ -44,9 +44,11 @@ test('the oldest fetches go if there are too many files', () => {
   expect(directories.map((path) => existsSync(path))).toEqual([false, true, true])
 })
 
-test.skipIf(!existsSync('/proc/version'))('a file on another file system is copied only if that is allowed', () => {
-  const displaced = new DisplacedFiles(stateDir, { bytesMax: 0 })
-  const outcomes = [false, true].map((mayCopy) => displaced.keep('/proc/version', String(mayCopy), { mayCopy }))
-  expect([outcomes, readdirSync(displaced.directory!)]).toEqual([[false, true], ['true']])
-  expect(new DisplacedFiles(stateDir, { bytesMax: -1 }).keep('/proc/version', 'a', { mayCopy: true })).toBe(false)
+test.skipIf(!existsSync('/proc/version'))('a file on another file system is copied within a limit', () => {
+  // The file reports a size of 0.
+  const displaced = new DisplacedFiles(stateDir, { bytesMax: 0, minorBytesMax: -1 })
+  const outcomes = [true, false].map((isMinor) => displaced.keep('/proc/version', `${isMinor}`, { isMinor }))
+  expect([outcomes, readdirSync(displaced.directory!)]).toEqual([[false, true], ['false']])
+  expect(new DisplacedFiles(stateDir, { bytesMax: -1 }).keep('/proc/version', 'a')).toBe(false)
+  expect(new DisplacedFiles(stateDir).keep('/proc/version', 'a', { isMinor: true })).toBe(true)
 })
