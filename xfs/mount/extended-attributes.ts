@@ -1,5 +1,5 @@
 import { ATTRIBUTE_BYTES_MAX } from '../protocol/index.ts'
-import { errnoOf, FuseError, xattrReply, type Operations } from './fuse/index.ts'
+import { errnoOf, FuseError, xattrReply, type Header, type Operations } from './fuse/index.ts'
 import { writable, type Session } from './session/index.ts'
 
 const PREFIX = 'user.'
@@ -7,10 +7,14 @@ const PREFIX = 'user.'
 const UNSUPPORTED = new FuseError('ENOTSUP')
 const [XATTR_CREATE, XATTR_REPLACE] = [1, 2]
 
-/** Presents the attributes of `roost fs attr` in the `user` namespace. `idOf` converts the kernel's node ids. */
+/**
+ * Presents the attributes of `roost fs attr` in the `user` namespace. `idOf` converts the kernel's node ids, and
+ * `checkPath` runs before each change.
+ */
 export function extendedAttributes(
   session: Session,
   idOf: (node: number) => number,
+  checkPath: (header: Header) => Promise<void>,
 ): Pick<Operations, `${'get' | 'set' | 'list' | 'remove'}xattr`> {
   const read = async (node: number): Promise<Map<string, Uint8Array>> =>
     new Map(Object.entries((await session.view(idOf(node), { type: 'details' })).attributes ?? {}))
@@ -25,9 +29,11 @@ export function extendedAttributes(
       const keys = [...(await read(node)).keys()].filter((key) => !key.includes('\0'))
       return xattrReply(Buffer.from(keys.map((key) => `${PREFIX}${key}\0`).join('')), size)
     },
-    async setxattr({ name, value, flags }, { node }) {
+    async setxattr({ name, value, flags }, header) {
+      const { node } = header
       const [key, place] = [keyOf(name), writable(idOf(node))]
       if (value.length > ATTRIBUTE_BYTES_MAX) throw new FuseError('E2BIG')
+      await checkPath(header)
       if (flags & XATTR_REPLACE) await require(node, key)
       if (flags & XATTR_CREATE && (await read(node)).has(key)) throw new FuseError('EEXIST')
       await session
@@ -36,9 +42,11 @@ export function extendedAttributes(
           throw errnoOf(thrown) === 'EDQUOT' ? new FuseError('ENOSPC') : thrown
         })
     },
-    async removexattr({ name }, { node }) {
-      await require(node, keyOf(name))
-      await session.commit({ type: 'set-attributes', place: writable(idOf(node)), given: {}, gone: [keyOf(name)] })
+    async removexattr({ name }, header) {
+      const [{ node }, key] = [header, keyOf(name)]
+      await checkPath(header)
+      await require(node, key)
+      await session.commit({ type: 'set-attributes', place: writable(idOf(node)), given: {}, gone: [key] })
     },
   }
 }

@@ -26,8 +26,9 @@ import {
 import type { RecoveredFile } from './journal/index.ts'
 import { Listings } from './listings.ts'
 import { isDirectory, Namespace, type NewInode } from './namespace.ts'
+import { ReachedInodes } from './reached-inodes.ts'
 import { Removers } from './removers.ts'
-import { writable, type Caller, type Inode, type Name, type Session } from './session/index.ts'
+import { hasSeveralNames, writable, type Caller, type Inode, type Name, type Session } from './session/index.ts'
 
 const ROOT_NODE = 1
 const STATUS_NODE = Number.MAX_SAFE_INTEGER
@@ -63,6 +64,8 @@ export class FileSystem {
   readonly #descriptions: Descriptions
   readonly #namespace: Namespace
   readonly #heirs: AccessHeirs
+  readonly #listings: Listings
+  readonly #reached: ReachedInodes
   readonly #removers = new Removers()
   #copies: Promise<(readonly [OpenFile, RecoveredFile | undefined])[]> | undefined
 
@@ -77,13 +80,19 @@ export class FileSystem {
     this.#descriptions = new Descriptions(session, kernel, this.#files, this.#locks)
     this.#heirs = new AccessHeirs(session, this.#files)
     this.#namespace = new Namespace(session, this.#files, this.#heirs)
+    this.#listings = new Listings(session, (inode) => this.#attributesOf(inode))
+    this.#reached = new ReachedInodes(session, this.#files, this.#listings)
     session.cache.pin(root)
     this.operations = {
       ...this.#inodeOperations(),
       ...this.#directoryOperations(),
       ...this.#fileOperations(),
       ...this.#lockOperations(),
-      ...extendedAttributes(session, (node) => this.#idOf(node)),
+      ...extendedAttributes(
+        session,
+        (node) => this.#idOf(node),
+        ({ node, pid }) => this.#reached.checkChange(this.#idOf(node), pid),
+      ),
     }
   }
 
@@ -166,8 +175,9 @@ export class FileSystem {
         if (header.node === ROOT_NODE && name === STATUS_NAME) return entryReply(status())
         return this.#admit(header, (caller) => this.#lookup({ at: this.#idOf(header.node), path: name }, caller))
       },
-      getattr: async (_, { node }) => {
+      getattr: async (_, { node, pid }) => {
         if (node === STATUS_NODE) return attributesReply(status())
+        if (!this.#files.replacedAt(node)) await this.#reached.checkStat(this.#idOf(node), pid)
         // An outage must not prevent unmounting, or listing the directory that contains the mount.
         const inode = await (node === ROOT_NODE
           ? session.inode(this.#root.id, 'brief').catch(() => this.#root)
@@ -175,7 +185,9 @@ export class FileSystem {
         return attributesReply(this.#attributesOf(inode, this.#files.replacedAt(node)))
       },
       setattr: async ({ sizeBytes, isThroughHandle, dropsPrivileges, metadata }, header) => {
-        const { node } = header
+        const { node, pid } = header
+        if (sizeBytes === undefined && Object.keys(metadata).length > 0)
+          await this.#reached.checkChange(this.#idOf(node), pid)
         const inode = await session.inode(this.#idOf(node))
         this.#files.requireCurrent(node)
         if (sizeBytes !== undefined && isThroughHandle) await this.#namespace.truncate(inode, sizeBytes)
@@ -185,7 +197,7 @@ export class FileSystem {
         const { uid: _uid, gid: _gid, ...unowned } = metadata
         const wanted: Metadata = this.#ownership.isShared ? metadata : unowned
         const limited = wanted.mode !== undefined && {
-          mode: await this.#heirs.beforeChmod(inode, wanted.mode, header.pid),
+          mode: await this.#heirs.beforeChmod(inode, wanted.mode, pid),
         }
         if (Object.keys(wanted).length > 0) await this.#namespace.setMetadata(inode, { ...wanted, ...limited })
         if (wanted.modifiedMs !== undefined) await this.#heirs.afterTimeSet(inode)
@@ -204,7 +216,7 @@ export class FileSystem {
 
   #directoryOperations() {
     const namespace = this.#namespace
-    const listings = new Listings(this.#session, (inode) => this.#attributesOf(inode))
+    const listings = this.#listings
     const make = async (header: Header, name: string, made: NewInode): Promise<Uint8Array> =>
       entryReply(this.#attributesOf(await this.#create(header, name, made)))
     const rename = async ({ name, toNode, toName, flags }: BodyOf<'rename2'>, header: Header): Promise<void> => {
@@ -232,8 +244,11 @@ export class FileSystem {
       },
       mknod: ({ name, mode, device }, header) => make(header, name, { mode, ...(device > 0 && { device }) }),
       symlink: ({ name, target }, header) => make(header, name, { mode: FILE_TYPE.link | 0o777, target }),
-      link: async ({ fromNode, name }, { node }) =>
-        entryReply(this.#attributesOf(await namespace.link(this.#idOf(fromNode), this.#nameIn(node, name)))),
+      link: async ({ fromNode, name }, { node, pid }) => {
+        const [id, to] = [this.#idOf(fromNode), this.#nameIn(node, name)]
+        await this.#reached.checkChange(id, pid, { target: name })
+        return entryReply(this.#attributesOf(await namespace.link(id, to)))
+      },
       unlink: ({ name }, header) => remove(header, name, false),
       rmdir: ({ name }, header) => remove(header, name, true),
       rename,
@@ -398,7 +413,7 @@ export class FileSystem {
     const shownUid = isWriteProtected(stat) ? (own.foreignUid ?? own.uid) : own.uid
     const { uid = shownUid, gid = own.gid } = own.isShared ? stat : {}
     const validMs = this.#session.validMs(inode)
-    const isNameUncached = (mode & FILE_TYPE.mask) === FILE_TYPE.link
+    const isNameUncached = (mode & FILE_TYPE.mask) === FILE_TYPE.link || hasSeveralNames(stat)
     return {
       node,
       number,

@@ -30,6 +30,10 @@ export class Listings {
     return this.#lastHandle
   }
 
+  isOpen(id: number): boolean {
+    return [...this.#open.values()].some((listing) => listing.id === id)
+  }
+
   close(handle: number): void {
     this.#open.delete(handle)
   }

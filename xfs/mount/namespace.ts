@@ -25,10 +25,9 @@ export class Namespace {
     const wasKnown = cache.named(name) !== undefined
     const inode = await this.#session.lookup(name)
     if (inode) {
-      inode.name = name
-      inode.namedMs = performance.now()
-      paths.noteFound(name, caller)
-    } else if (!wasKnown) await paths.finish(name.at, caller, async (check) => check(), name.path)
+      cache.noteNamed(name, inode)
+      paths.noteFound(name, inode.id, caller)
+    } else if (!wasKnown) await paths.finish(name.at, caller, async (check) => check(), { missing: name.path })
     return inode
   }
 
@@ -86,6 +85,9 @@ export class Namespace {
     cache.deleteName(from)
     delegation.namesIn(from.at)?.delete(from.path)
     this.#setName(to, id)
+    // The kernel moves its cached name, even if the file has got others since.
+    const moved = cache.get(id)
+    if (moved) cache.noteNamed(to, moved, true)
   }
 
   async setMetadata(inode: Inode, metadata: Metadata): Promise<void> {
@@ -111,7 +113,7 @@ export class Namespace {
     const isThroughHandle = !checkPath
     writable(inode.id)
     if (!isThroughHandle)
-      await this.#session.view(inode.id, { type: 'open', isRead: false, isWrite: true, keepsContents: sizeBytes > 0 })
+      await this.#session.revalidate(inode, { isRead: false, isWrite: true, keepsContents: sizeBytes > 0 })
     checkPath?.()
     const file = this.#files.acquire(inode)
     file.writersCount++

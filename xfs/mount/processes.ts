@@ -1,11 +1,14 @@
 import { readdirSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { readSystemFile } from '../../lib/common/index.ts'
 
 /** What /proc tells about a mount's callers, and FUSE does not. None of it enters the mount. */
 
 const GENERATIONS_COUNT_MAX = 64
 const DESCRIPTORS_COUNT_MAX = 4_096
+/** How often to look, a millisecond apart, whether a caller has gone to sleep. */
+const LOOKS_COUNT_MAX = 20
 
 /** Returns the process of a thread, or 0 if it is unknown. */
 export function processOf(thread: number): number {
@@ -46,6 +49,38 @@ export function flockOf(pid: number, descriptor: string, inode: number): 'exclus
   const [, kind] = /^lock:.* FLOCK +\w+ +(READ|WRITE) /m.exec(info) ?? []
   if (kind === undefined) return 'unlock'
   return kind === 'WRITE' ? 'exclusive' : 'shared'
+}
+
+/**
+ * Reports whether a waiting thread's system call may be on a descriptor for an inode number, like `fchmod`, and not on
+ * a path. If the call is hidden, as it is under Yama, any such descriptor counts. If those are hidden too, it may be.
+ */
+export async function mayUseDescriptor(thread: number, inode: number): Promise<boolean> {
+  const infoOf = (descriptor: string | bigint): string => readSystemFile(`/proc/${thread}/fdinfo/${descriptor}`)
+  const mayMatch = (info: string): boolean => !info.includes('\nino:') || info.includes(`\nino:\t${inode}\n`)
+  const argument = await firstArgumentOf(thread)
+  if (argument !== undefined) {
+    const info = infoOf(BigInt.asUintN(32, argument))
+    return info !== '' && mayMatch(info)
+  }
+  try {
+    const descriptors = readdirSync(`/proc/${thread}/fdinfo`)
+    return descriptors.length > DESCRIPTORS_COUNT_MAX || descriptors.some((one) => mayMatch(infoOf(one)))
+  } catch {
+    // It is another user's, or in another process namespace.
+    return true
+  }
+}
+
+async function firstArgumentOf(thread: number): Promise<bigint | undefined> {
+  for (let count = 0; count < LOOKS_COUNT_MAX; count++) {
+    const call = readSystemFile(`/proc/${thread}/syscall`)
+    const [, argument] = /^\d+ (0x[\da-f]+) /.exec(call) ?? []
+    if (argument !== undefined) return BigInt(argument)
+    if (!call.startsWith('running')) break
+    await sleep(1)
+  }
+  return undefined
 }
 
 function statusField(thread: number, pattern: RegExp): number {

@@ -64,6 +64,32 @@ def code(call, *args):
     expect(output.split('\n').join()).toBe('one,much longer,new,new,x,y,z,2,deferred,other,cli')
   })
 
+  test('reaches the new file by a name that was just replaced, and the old one by a descriptor', async () => {
+    const output = await python(`
+      import subprocess
+      def write(path, text):
+        with open(path, 'w') as file: file.write(text)
+      def rotate(name, flags=None):
+        write('a/' + name, 'old')
+        with open('b/' + name) as file: file.read()
+        held = flags is not None and os.open('b/' + name, flags)
+        os.rename('a/' + name, 'a/' + name + '.1'); write('a/' + name, 'new')
+        return held
+      def modes(name):
+        files = [os.open('a/' + one, os.O_RDONLY) for one in (name, name + '.1')]
+        print(*[oct(os.fstat(file).st_mode)[-3:] for file in files])
+      os.umask(0o022)
+      rotate('by-path'); os.chmod('b/by-path', 0o600); modes('by-path')
+      os.fchmod(rotate('by-fd', os.O_RDONLY), 0o600); modes('by-fd')
+      print(os.fstat(rotate('o-path', os.O_PATH)).st_ino == os.stat('a/o-path.1').st_ino)
+      rotate('linked'); os.link('b/linked', 'b/linked.2'); print(open('a/linked.2').read())
+      rotate('copied'); subprocess.run(['cp', 'b/copied', 'copied'], check=True); print(open('copied').read())
+      os.mkdir('a/moved'); write('a/moved/f', ''); os.chdir('b/moved'); held = os.open('.', os.O_RDONLY)
+      os.rename('../../a/moved', '../../a/moved.1')
+      print(code(os.fchmod, held, 0o700), code(os.chmod, '.', 0o755), code(os.chmod, 'f', 0o600))`)
+    expect(output.split('\n')).toEqual(['600 644', '644 600', 'True', 'new', 'new', 'None None None'])
+  })
+
   test('keeps the group and ACL of a file that a program replaces or copies with its mode', async () => {
     const output = await sh(String.raw`
       member=12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe

@@ -1,8 +1,10 @@
 import { constants } from 'node:fs'
+import { isDeepStrictEqual } from 'node:util'
 import { expect, vi } from 'vitest'
 import { RoostError, type Rng } from '../../../overlay/index.ts'
 import { RecoveredFile } from '../../../xfs/mount/journal/index.ts'
 import type { MemoryMount, MemoryVolume } from './memory-mount.ts'
+import { NameCache } from './name-cache.ts'
 
 /** Workloads for the simulation. Each plays the part of the kernel that it depends on. */
 
@@ -19,8 +21,8 @@ const ROUNDS_COUNT = 12
 const PAGE_BYTES = 4_096
 /** A thread id that no real process has. */
 const THREAD = 2 ** 30
-/** Offsets in the reply to `lookup`. */
-const ENTRY = { validS: 16, validNs: 32, mode: 100 } as const
+/** Longer than a mount trusts its own cached names. */
+const TURN_MS = 25
 
 /** Every accepted append ends up in the volume or in a recovered file, once. */
 async function refusals({ volume, mounts, rng, sleep }: Stage): Promise<void> {
@@ -46,17 +48,9 @@ async function refusals({ volume, mounts, rng, sleep }: Stage): Promise<void> {
 
 /** One mount replaces a directory or a link, and the other's next `open` sees it through a cache of names. */
 async function publishing({ mounts: [writer, reader], rng }: Stage): Promise<void> {
-  const cached = new Map<string, { readonly entry: Buffer; readonly untilMs: number }>()
-  const walk = async (at: number, name: string): Promise<number> => {
-    const known = cached.get(`${at}/${name}`)
-    const entry = known && performance.now() < known.untilMs ? known.entry : await reader.call('lookup', at, { name })
-    const validMs = entry.readUInt32LE(ENTRY.validS) * 1_000 + entry.readUInt32LE(ENTRY.validNs) / 1e6
-    if (entry !== known?.entry) cached.set(`${at}/${name}`, { entry, untilMs: performance.now() + validMs })
-    const isLink = (entry.readUInt32LE(ENTRY.mode) & constants.S_IFMT) === constants.S_IFLNK
-    return isLink ? walk(at, String(await reader.call('readlink', entry.readUInt32LE()))) : entry.readUInt32LE()
-  }
+  const kernel = new NameCache(reader)
   const open = async (): Promise<number> => {
-    const node = await walk(await walk(await walk(1, 'latest'), 'sub'), 'x')
+    const node = await kernel.walk('latest/sub/x')
     await reader.call('open', node, { flags: constants.O_RDONLY })
     return node
   }
@@ -73,12 +67,58 @@ async function publishing({ mounts: [writer, reader], rng }: Stage): Promise<voi
     if (round > 0) await rename('latest', `former${round}`)
     if (rng.below(2) === 0) await rename(`v${round}`, 'latest')
     else await writer.call('symlink', 1, { name: 'latest', target: `v${round}` })
-    const opened = await open().catch((error) => {
-      if (error.code !== 'ESTALE') throw error
-      cached.clear()
-      return open()
-    })
+    const opened = await kernel.run(open)
     expect(opened, 'latest/sub/x differs from the model').toBe(node)
+  }
+}
+
+/** One mount gives a file's name to another, and what the other mount then does by that name spares the old file. */
+async function rotation({ volume, mounts: [writer, user], rng, sleep }: Stage): Promise<void> {
+  const kernel = new NameCache(user)
+  const { tree } = volume.fixture.catalog
+  const create = async (name: string, at: number): Promise<number> => {
+    const file = await writer.open(name, at)
+    await file.write(0, 'text').then(file.close)
+    await file.call('setxattr', { name: 'user.old', value: Buffer.from('x'), flags: 0 })
+    return file.node
+  }
+  const calls: Record<string, (node: number, name: string) => Promise<unknown>> = {
+    async open(node) {
+      const reply = await user.call('open', node, { flags: constants.O_WRONLY | constants.O_TRUNC })
+      for (const end of ['flush', 'release'] as const) await user.call(end, node, { handle: reply.readUInt32LE() })
+    },
+    truncate: (node) => user.call('setattr', node, { sizeBytes: 0, metadata: {} }),
+    chmod: (node) => user.call('setattr', node, { metadata: { mode: 0o600 } }),
+    setxattr: (node) => user.call('setxattr', node, { name: 'user.new', value: Buffer.from('x'), flags: 0 }),
+    removexattr: (node) => user.call('removexattr', node, { name: 'user.old' }),
+    link: (fromNode, name) => kernel.walk(name).then(() => user.call('link', 1, { fromNode, name })),
+  }
+  user.pid = THREAD
+  for (let round = 0; round < 4 * ROUNDS_COUNT; round++) {
+    const directory = `d${round}`
+    const [at, path] = [await writer.mkdir(directory), `${directory}/f`]
+    const rename = (node: number, name: string, toName: string) =>
+      writer.call('rename', node, { name, toNode: node, toName, flags: 0 })
+    const old = await create('f', at)
+    const way = (['rename', 'link first', 'link later', 'directory'] as const)[rng.below(4)]
+    const link = () => writer.call('link', at, { fromNode: old, name: 'backup' }).then(() => sleep(TURN_MS))
+    if (way === 'link first') await link()
+    await writer.call('symlink', 1, { name: `soft${round}`, target: path })
+    await kernel.walk(path)
+    const held = rng.below(6) === 0 ? await user.open('f', at) : undefined
+    if (way === 'link later') await link()
+    if (way?.startsWith('link')) await kernel.walk(`${directory}/backup`)
+    if (way === 'directory') await rename(1, directory, `${directory}.1`)
+    else await (way === 'rename' ? rename(at, 'f', 'f.1') : writer.call('unlink', at, { name: 'f' }))
+    const fresh = await create('f', way === 'directory' ? await writer.mkdir(directory) : at)
+    await sleep(TURN_MS)
+    const [name, call] = Object.entries(calls)[rng.below(Object.keys(calls).length)]!
+    const before = [old, fresh].map((node) => tree.inode(node))
+    const used = rng.below(2) === 0 ? path : `soft${round}`
+    if (held) await held.call('setattr', { metadata: { mode: 0o600 } }).finally(held.close)
+    else await kernel.run(async () => call(await kernel.walk(used), `link${round}`))
+    const changed = [old, fresh].filter((node, index) => !isDeepStrictEqual(tree.inode(node), before[index]))
+    expect(changed, `${held ? 'fchmod' : name} after "${way}" differs from the model`).toEqual([held ? old : fresh])
   }
 }
 
@@ -120,4 +160,4 @@ async function database({ volume, mounts, rng, sleep }: Stage): Promise<void> {
   expect(volume.texts()['db-wal'], 'the log differs from the model').toBe('+'.repeat(ROUNDS_COUNT))
 }
 
-export const SCENARIOS = { refusals, publishing, mappings, database } satisfies Record<string, Scenario>
+export const SCENARIOS = { refusals, publishing, rotation, mappings, database } satisfies Record<string, Scenario>

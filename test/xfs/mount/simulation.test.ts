@@ -6,6 +6,7 @@ import { DatabaseGuards } from '../../../xfs/mount/files/database-guards.ts'
 import { MappedPages } from '../../../xfs/mount/files/mapped-pages.ts'
 import { UnsavedData } from '../../../xfs/mount/files/unsaved-data.ts'
 import { PathChecks } from '../../../xfs/mount/session/path-checks.ts'
+import { Session } from '../../../xfs/mount/session/index.ts'
 import { Journal } from '../../../xfs/mount/journal/index.ts'
 import { DELEGATION_MS } from '../../../xfs/protocol/index.ts'
 import { seedsFrom } from '../../support/seed.ts'
@@ -198,6 +199,7 @@ test.each<[string, keyof typeof SCENARIOS, () => unknown]>([
     'publishing',
     () => vi.spyOn(PathChecks.prototype, 'routeTo').mockReturnValue(undefined),
   ],
+  ['changes trust cached names', 'rotation', () => vi.spyOn(Session.prototype, 'verifyName').mockResolvedValue(true)],
   [
     'mapped pages are saved whole',
     'mappings',

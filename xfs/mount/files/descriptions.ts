@@ -2,7 +2,7 @@ import { constants, existsSync } from 'node:fs'
 import { isInExecve } from '../../../lib/common/index.ts'
 import { OBJECT_BYTES_MAX } from '../../protocol/index.ts'
 import { errnoOf, FuseError, openReply, type BodyOf, type KernelCache } from '../fuse/index.ts'
-import { isInSnapshot, writable, type Inode, type Session, type View } from '../session/index.ts'
+import { writable, type Inode, type Session } from '../session/index.ts'
 import { DatabaseGuards } from './database-guards.ts'
 import type { FileTable } from './file-table.ts'
 import type { LockTable } from './lock-table.ts'
@@ -66,7 +66,7 @@ export class Descriptions {
     let leave: Description['leave']
     try {
       const access = { isRead, isWrite, keepsContents: !(flags & O_TRUNC) }
-      const view = delegation.covers(id) ? undefined : await this.#revalidate(file.inode, access)
+      const view = delegation.covers(id) ? undefined : await this.#session.revalidate(file.inode, access)
       checkPath()
       this.#files.requireCurrent(node)
       if (view && isRead) file.opened(view)
@@ -232,23 +232,6 @@ export class Descriptions {
     // A lock that cannot be released expires.
     if (file.lockHandles.size > 0) this.#locks.release(file, { description: handle }).catch(() => {})
     void this.#files.release(file)
-  }
-
-  /**
-   * Fetches a file's latest version. The kernel may have reached it through a cached name that now leads elsewhere.
-   * `ESTALE` then makes it look up the path again, but only once.
-   */
-  async #revalidate(
-    inode: Inode,
-    access: Readonly<Record<'isRead' | 'isWrite' | 'keepsContents', boolean>>,
-  ): Promise<View> {
-    const name = isInSnapshot(inode.id) ? undefined : inode.name
-    try {
-      return await this.#session.view(inode.id, { type: 'open', ...access, ...(name && { name }) })
-    } catch (thrown) {
-      if (errnoOf(thrown) === 'ESTALE') inode.name = undefined
-      throw thrown
-    }
   }
 
   #get(handle: number): Description {

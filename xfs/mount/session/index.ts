@@ -1,5 +1,5 @@
 export { DaemonLink, isUnreadable, type LinkOptions, type Patience } from './daemon-link.ts'
-export type { Inode, Name } from './inode-cache.ts'
-export type { Caller } from './path-checks.ts'
+export { hasSeveralNames, type Inode, type Name } from './inode-cache.ts'
+export type { Caller, Walk } from './path-checks.ts'
 export { RecentMap } from './recent-map.ts'
 export { FIRST_ALIAS, idBeside, isInSnapshot, Session, writable, type SessionOptions, type View } from './session.ts'

@@ -37,6 +37,8 @@ export interface Inode {
   /** When the kernel was last given that name, and when a name that it had was last found to be wrong. */
   namedMs: number
   movedMs: number
+  /** The last name that the kernel was allowed to cache. It differs from `name` if the file has since got another. */
+  cached?: { readonly name: Name; readonly sinceMs: number } | undefined
   /** The version of the contents in the kernel's page cache. */
   pagesVersion: number | undefined
   target: string | undefined
@@ -168,17 +170,23 @@ export class InodeCache {
   }
 
   setName(name: Name, inode: Inode, seen: Sighting = inode.seen): void {
-    const { name: old, stat } = inode
-    const hasOneName = stat.linksCount === 1 || (stat.mode & FILE_TYPE.mask) === FILE_TYPE.directory
-    if (old && hasOneName && (old.at !== name.at || old.path !== name.path)) inode.movedMs = performance.now()
+    this.noteNamed(name, inode)
+    this.#names.set(`${name.at}/${name.path}`, { id: inode.id, seen, usedMs: performance.now() })
+  }
+
+  /** Notes that the kernel is given a name for an inode. */
+  noteNamed(name: Name, inode: Inode, isCached = !hasSeveralNames(inode.stat)): void {
     inode.name = name
     inode.namedMs = performance.now()
-    this.#names.set(`${name.at}/${name.path}`, { id: inode.id, seen, usedMs: performance.now() })
+    if (!isCached) return
+    if (inode.cached && !isSameName(inode.cached.name, name)) inode.movedMs = inode.namedMs
+    inode.cached = { name, sinceMs: inode.namedMs }
   }
 
   deleteName(name: Name): void {
     const inode = this.get(this.named(name)?.id ?? 0)
-    if (inode) inode.name = undefined
+    if (inode && isSameName(name, inode.name)) inode.name = undefined
+    if (inode && isSameName(name, inode.cached?.name)) inode.cached = undefined
     this.noteMissing(name)
   }
 
@@ -201,4 +209,13 @@ export class InodeCache {
     for (let next = name; next && names.length < DEPTH_MAX; next = this.get(next.at)?.name) names.unshift(next.path)
     return names.join('/') || `inode ${id}`
   }
+}
+
+/** The kernel may not cache the names of such a file, because a request does not say which of them was used. */
+export function hasSeveralNames({ mode, linksCount }: Stat): boolean {
+  return linksCount > 1 && (mode & FILE_TYPE.mask) !== FILE_TYPE.directory
+}
+
+export function isSameName(one: Name, other: Name | undefined): boolean {
+  return one.at === other?.at && one.path === other.path
 }

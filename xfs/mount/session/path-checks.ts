@@ -1,6 +1,6 @@
 import { PATH_CHARS_MAX } from '../../protocol/index.ts'
 import { errnoOf, FuseError } from '../fuse/index.ts'
-import type { InodeCache, Name } from './inode-cache.ts'
+import { isSameName, type InodeCache, type Name } from './inode-cache.ts'
 import { RecentMap } from './recent-map.ts'
 
 /** How long after a lookup a request can still arrive through the kernel's copy of that name, which lasts a second. */
@@ -15,6 +15,16 @@ export interface Caller {
   readonly startMs: number
 }
 
+/** What tells the end of a retry, if that is not simply the thread's next checked request. */
+export interface Walk {
+  /** The name that was missing or wrong. The retry may end with its lookup. */
+  readonly missing?: string | undefined
+  /** The new name in a `link`, which the retry looks up on its way. */
+  readonly target?: string | undefined
+  /** The path to a symbolic link was wrong. The retry may end with its `readlink`. */
+  readonly isAtLink?: boolean
+}
+
 /**
  * Notices that the kernel has reached an inode through a cached name that now leads elsewhere. Queries carry the
  * *route* to their directory, and the catalog says where it ends. `ESTALE` then makes the kernel walk the path again
@@ -22,10 +32,8 @@ export interface Caller {
  */
 export class PathChecks {
   readonly #cache: InodeCache
-  /** The threads that have just got `ESTALE`, with the name that was missing if that is what they asked for. */
-  readonly #retrying = new RecentMap<number, { readonly sinceMs: number; readonly missing?: string | undefined }>(
-    THREADS_COUNT_MAX,
-  )
+  /** The threads that have just got `ESTALE`. */
+  readonly #retrying = new RecentMap<number, Walk & { readonly sinceMs: number }>(THREADS_COUNT_MAX)
   readonly #removing = new RecentMap<number, { readonly at: number; readonly sinceMs: number }>(THREADS_COUNT_MAX)
 
   constructor(cache: InodeCache) {
@@ -53,7 +61,10 @@ export class PathChecks {
 
   /** Reports whether the kernel may have had a wrong name for an inode, or for a directory above it. */
   isSuspect(id: number, { startMs }: Caller): boolean {
-    return this.#cache.lineageOf(id).some(({ movedMs }) => startMs - movedMs < CACHED_MS)
+    return this.#cache.lineageOf(id).some(({ movedMs, cached, name }) => {
+      const hasUncheckedName = cached && startMs - cached.sinceMs < CACHED_MS && !isSameName(cached.name, name)
+      return hasUncheckedName || startMs - movedMs < CACHED_MS
+    })
   }
 
   /** Runs the last request of a path walk, which must call `check` once it has asked the catalog. */
@@ -61,30 +72,33 @@ export class PathChecks {
     id: number,
     caller: Caller,
     work: (check: () => void) => Promise<Result>,
-    missing?: string,
+    walk: Walk = {},
   ): Promise<Result> {
-    const isRetry = this.#isRetry(caller)
+    const isRetry = this.isRetry(caller)
+    const isOnTheWay = walk.missing !== undefined && walk.missing === this.#retrying.get(caller.thread)?.target
     // Callers in other process namespaces all have the number 0, so their retries cannot be counted.
-    if (caller.thread !== 0) this.#retrying.delete(caller.thread)
+    if (caller.thread !== 0 && !isOnTheWay) this.#retrying.delete(caller.thread)
     try {
       return await work(() => {
         if (!isRetry && this.isSuspect(id, caller)) throw new FuseError('ESTALE')
       })
     } catch (thrown) {
       if (!isRetry && errnoOf(thrown) === 'ESTALE')
-        this.#retrying.set(caller.thread, { sinceMs: performance.now(), missing })
+        this.#retrying.set(caller.thread, { ...walk, sinceMs: performance.now() })
       throw thrown
     }
   }
 
   /** Checks the path to a symbolic link, after which the walk may go on. */
   async follow(id: number, caller: Caller): Promise<void> {
-    if (!(this.#isRetry(caller) && this.isSuspect(id, caller))) await this.finish(id, caller, async (check) => check())
+    const goesOn = !this.#retrying.get(caller.thread)?.isAtLink || this.isSuspect(id, caller)
+    if (this.isRetry(caller) && goesOn) return
+    await this.finish(id, caller, async (check) => check(), { isAtLink: true })
   }
 
   /** Ends a retry that has found its missing name, because no `open` need follow. */
-  noteFound({ at, path }: Name, caller: Caller): void {
-    if (this.#retrying.get(caller.thread)?.missing === path && !this.isSuspect(at, caller))
+  noteFound({ path }: Name, id: number, caller: Caller): void {
+    if (this.#retrying.get(caller.thread)?.missing === path && !this.isSuspect(id, caller))
       this.#retrying.delete(caller.thread)
   }
 
@@ -96,7 +110,7 @@ export class PathChecks {
     return true
   }
 
-  #isRetry({ thread, startMs }: Caller): boolean {
+  isRetry({ thread, startMs }: Caller): boolean {
     return startMs - (this.#retrying.get(thread)?.sinceMs ?? -Infinity) < RETRY_MS
   }
 }

@@ -152,6 +152,23 @@ export class Session {
     return { ...view, inode: this.cache.update(id, view.stat, view.seen) }
   }
 
+  /**
+   * Fetches a file's latest version. The kernel may have reached it through a cached name that now leads elsewhere.
+   * `ESTALE` then makes it look up the path again, but only once.
+   */
+  async revalidate(
+    inode: Inode,
+    access: Readonly<Record<'isRead' | 'isWrite' | 'keepsContents', boolean>>,
+  ): Promise<View> {
+    const name = isInSnapshot(inode.id) ? undefined : inode.name
+    try {
+      return await this.view(inode.id, { type: 'open', ...access, ...(name && { name }) })
+    } catch (thrown) {
+      if (errnoOf(thrown) === 'ESTALE') inode.name = undefined
+      throw thrown
+    }
+  }
+
   async lookup(name: Name, isFollowed = false): Promise<Inode | undefined> {
     const names = this.delegation.namesIn(name.at)
     if (names) {
@@ -165,6 +182,28 @@ export class Session {
     const { stat, seen } = await this.#query(name, { type: 'stat', isFollowed })
     if (!stat) this.cache.noteMissing(name)
     return stat && this.found(name, stat, seen)
+  }
+
+  /** Returns the name by which the kernel may have reached an inode, if another client can have changed that name. */
+  doubtfulNameOf(id: number): Name | undefined {
+    if (this.consistency === 'strict' || isInSnapshot(id) || this.delegation.covers(id)) return undefined
+    const inode = this.cache.get(id)
+    // A link has just been looked up.
+    if (!inode || (inode.stat.mode & FILE_TYPE.mask) === FILE_TYPE.link) return undefined
+    return this.paths.routeTo(id) && inode.name
+  }
+
+  /** Asks whether a name still leads to an inode, and makes the inode suspect if not. It also checks the route. */
+  async verifyName(name: Name, id: number): Promise<boolean> {
+    const view = await this.#query(name, { type: 'stat' }).catch((thrown: unknown) => {
+      // The directory is gone or closed. The kernel's second walk finds out whether that matters.
+      if (errnoOf(thrown) === 'ESTALE' || errnoOf(thrown) === 'EACCES') return undefined
+      throw thrown
+    })
+    const [inode, isRight] = [this.cache.get(id), view?.stat?.inode === id]
+    if (view?.stat && isRight) this.cache.update(id, view.stat, view.seen)
+    else if (inode) inode.movedMs = performance.now()
+    return isRight
   }
 
   idOf({ at, path }: Name, { inode }: Stat): number {
