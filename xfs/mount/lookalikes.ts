@@ -13,6 +13,8 @@ const NAME_CHARS_MAX = 48
 export class Lookalikes {
   readonly #cache: Session['cache']
   readonly #opened = new RecentMap<string, readonly number[]>(REMEMBERED_COUNT_MAX)
+  /** The original of each copied directory that had only one match. */
+  readonly #originals = new RecentMap<number, number>(REMEMBERED_COUNT_MAX)
 
   constructor(cache: Session['cache']) {
     this.#cache = cache
@@ -25,12 +27,18 @@ export class Lookalikes {
     }
   }
 
-  /** Returns the opened entries that best match a copy with these attributes. */
+  /** Returns the opened entries that best match a copy with these attributes, preferring those in its directory's original. */
   originalsOf(copy: Inode, stat: Stat): Inode[] {
     const matches = this.#keysOf(copy, stat).map((key) =>
       (this.#opened.get(key) ?? []).flatMap((id) => (id === copy.id ? [] : (this.#cache.get(id) ?? []))),
     )
-    return matches.find((originals) => originals.length > 0) ?? []
+    const alike = matches.find((originals) => originals.length > 0) ?? []
+    const parent = copy.name && this.#originals.get(copy.name.at)
+    const inParent = alike.filter(({ name }) => name && name.at === parent)
+    const best = inParent.length > 0 ? inParent : alike
+    const isDirectory = (stat.mode & FILE_TYPE.mask) === FILE_TYPE.directory
+    if (isDirectory && best[0] && best.length === 1) this.#originals.set(copy.id, best[0].id)
+    return best
   }
 
   /** Returns the more specific key first. The top directory of a copy may have another name than its original. */

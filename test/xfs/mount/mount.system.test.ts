@@ -137,7 +137,7 @@ def code(call, *args):
       mkdir -p d/sub d/open; echo x | tee d/f d/sub/g d/open/f >&2; touch -r d/f d/open/f
       chmod 640 d/f d/open/f; chmod 750 d d/sub d/open; sync -f .
       fs chgrp few v:/tools/d{,/f,/sub}; cd ../../b/tools
-      rsync -a d/ copy/; gzip d/f; sync -f .
+      cat d/open/f >&2; rsync -a d/ copy/; gzip d/f; sync -f .
       for name in d/f.gz copy copy/{f,sub,open,open/f}; do
         fs --json stat v:/tools/$name | python3 -c "import json, sys; e = json.load(sys.stdin); print('%o' % e['mode'], e['group'])"
       done`)
