@@ -37,6 +37,7 @@ import { PeersFiles } from './peers.ts'
 import { readMark, type ProcessMark, type Remover } from './system/index.ts'
 import { ACCOUNT_BLANK, parseAccount, parseEarlier } from './metering/index.ts'
 import { EXIT_RECORD_BLANK, hasExitedItself, readWrapperFailure } from './shim/index.ts'
+import { restoreOrder, storedOrderOf, type StoredOrder } from './stored-order.ts'
 
 /**
  * The on-disk state of one unit:
@@ -176,10 +177,11 @@ export class UnitDirectory {
   /** Reads the order and whether it is from the current boot. Returns undefined if it was not fully written. */
   readOrder(): { order: UnitOrder; isFromThisBoot: boolean } | undefined {
     try {
-      const record = JSON.parse(readFileSync(this.#file('order'), 'utf8')) as { bootId: string; order: UnitOrder }
+      const record = JSON.parse(readFileSync(this.#file('order'), 'utf8')) as { bootId: string; order: StoredOrder }
+      const stored = restoreOrder(record.order)
       // A runner's order may still be that of its first element.
       const element = parseElementId(parseUnitId(this.readTakeover()?.unitId ?? '')?.jobId ?? '')?.element
-      const order = element === undefined ? record.order : elementOrderOf(record.order, element)
+      const order = element === undefined ? stored : elementOrderOf(stored, element)
       return { order, isFromThisBoot: record.bootId === BOOT_ID }
     } catch {
       return undefined
@@ -553,9 +555,8 @@ function parseExit(text: string, directory: string): UnitExit | undefined {
   return signal === undefined ? { kind: 'exited', code: status } : { kind: 'signalled', signal }
 }
 
-/** Serialises an order without its signed request, which is needed only until the unit starts. */
-function orderText({ statement: _statement, ...order }: UnitOrder): string {
-  return JSON.stringify({ bootId: BOOT_ID, order, rereadsLimit: true })
+function orderText(order: UnitOrder): string {
+  return JSON.stringify({ bootId: BOOT_ID, order: storedOrderOf(order), rereadsLimit: true })
 }
 
 function readNumber(file: string): number | undefined {

@@ -15,7 +15,7 @@ export interface MountRecord {
   readonly binds: readonly (SharedMount & { readonly name: string })[]
   /** For a unit that is not isolated: the command prefix that adds the mounts to its view of the host. */
   readonly hostView: readonly string[]
-  /** The order has these too, but is stored as JSON, which does not keep their bytes. */
+  /** The grants with which the volumes were mounted. */
   readonly grants: readonly KeyedVolumeGrant[]
   /** Set once all are unmounted: a description of each mount that may have lost a write. */
   readonly losses?: readonly string[]

@@ -6,6 +6,7 @@ import { syncDirectory } from '../../../lib/common/disk/index.ts'
 import { Mutex, RoostError } from '../../../overlay/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
 import type { JournaledOutcome, UnitOrder } from '../../protocol/index.ts'
+import { restoreOrder, storedOrderOf } from '../stored-order.ts'
 import { BOOT_ID } from '../unit-directory.ts'
 
 const VERSION = 1
@@ -64,7 +65,7 @@ export class JournalFile {
     const file = new JournalFile(path)
     fs.mkdirSync(path, 0o700)
     try {
-      file.append({ type: 'header', version: VERSION, bootId: BOOT_ID, order })
+      file.append({ type: 'header', version: VERSION, bootId: BOOT_ID, order: storedOrderOf(order) })
       await Promise.all([syncDirectory(path), syncDirectory(dirname(path))])
       return file
     } catch (thrown) {
@@ -117,7 +118,7 @@ export class JournalFile {
   readHeader(): JournalHeader | undefined {
     const record = this.#read('journal', (fd) => readRecord(fd, 0))?.record
     if (record?.type !== 'header') return undefined
-    if (record.version === VERSION) return record
+    if (record.version === VERSION) return { ...record, order: restoreOrder(record.order) }
     throw new RoostError('STORE_FAILED', `the journal in ${this.path} has the unknown version ${record.version}`, {
       hint: 'run the newer version of roost that wrote it',
     })
