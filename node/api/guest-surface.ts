@@ -14,6 +14,8 @@ import {
 } from '../../overlay/index.ts'
 import { decode, encode } from '../codec/index.ts'
 import { errorResponse } from './error-response.ts'
+import { GuestShares } from './guest-shares.ts'
+import { nodeListener, type Admit, type NodeListener } from './listen.ts'
 import type { Surface } from './surface.ts'
 
 /** The size limit for what a user can send before they have proved who they are. */
@@ -33,20 +35,37 @@ export interface GuestDependencies {
 }
 
 /**
- * Wraps the API for the socket that every local user can open. A request reaches the API only with a member's signed
+ * Serves the API on the socket that every local user can open. A request reaches the API only with a member's signed
  * header. Without one, a user can only ask who the daemon is, and present a ticket or an SSH key.
  */
-export function guestSurface(surface: Surface, dependencies: GuestDependencies): Surface {
-  const { hello, enrol, log } = dependencies
-  const refuse = (error: unknown): Response => {
-    dependencies.onRefused?.(error)
-    return errorResponse(error, log)
+export function guestListener(surface: Surface, dependencies: GuestDependencies): NodeListener {
+  const anonymous = anonymousRoutes(dependencies)
+  const shares = new GuestShares()
+  const admit: Admit = ({ headers, socket }, response) => {
+    const header = headers[GUEST_HEADER]
+    if (header === undefined) return { via: 'guest' }
+    const member = authenticate(String(header), dependencies)
+    try {
+      shares.take(member.id, socket)
+    } catch (error) {
+      response.shouldKeepAlive = false
+      throw error
+    }
+    return { via: 'guest', member }
   }
+  return nodeListener(
+    async (request, caller, chunks) => (caller.member ? surface(request, caller, chunks) : anonymous.fetch(request)),
+    admit,
+    dependencies.log,
+  )
+}
+
+function anonymousRoutes({ hello, enrol, onRefused, log }: GuestDependencies): Hono {
   const tooLarge = new RoostError(
     'MESSAGE_TOO_LARGE',
     `the request body exceeds the limit of ${ANONYMOUS_BYTES_MAX} bytes`,
   )
-  const anonymous = new Hono()
+  return new Hono()
     .use(bodyLimit({ maxSize: ANONYMOUS_BYTES_MAX, onError: () => errorResponse(tooLarge, log) }))
     .get('/guest/hello', (context) => context.json(hello))
     .post('/guest/enrol', async ({ req }) => {
@@ -59,15 +78,18 @@ export function guestSurface(surface: Surface, dependencies: GuestDependencies):
         log,
       ),
     )
-    .onError(refuse)
-  return async (request, _caller, chunks) => {
-    const header = request.headers.get(GUEST_HEADER)
-    if (header === null) return anonymous.fetch(request)
-    try {
-      return await surface(request, { via: 'guest', member: memberIn(header, dependencies) }, chunks)
-    } catch (error) {
-      return refuse(error)
-    }
+    .onError((error) => {
+      onRefused?.(error)
+      return errorResponse(error, log)
+    })
+}
+
+function authenticate(header: string, dependencies: GuestDependencies): Member {
+  try {
+    return memberIn(header, dependencies)
+  } catch (error) {
+    dependencies.onRefused?.(error)
+    throw error
   }
 }
 

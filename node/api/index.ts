@@ -116,7 +116,8 @@ export {
   type Surface,
   type SurfaceDependencies,
 } from './surface.ts'
-export { guestSurface } from './guest-surface.ts'
+export { GUEST_CONNECTIONS_COUNT_MAX } from './guest-shares.ts'
+export { guestListener } from './guest-surface.ts'
 export type {
   ExportReport,
   MergesReport,

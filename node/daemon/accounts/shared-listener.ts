@@ -8,9 +8,9 @@ import type { DaemonAudit } from '../../audit/index.ts'
 import { ownSharedDirectory, sharedSocketName, writeFileAtomic, type DataDirectory } from '../../data/index.ts'
 import {
   closeServer,
-  guestSurface,
+  GUEST_CONNECTIONS_COUNT_MAX,
+  guestListener,
   listenOnSocket,
-  nodeListener,
   type SharingReport,
   type Surface,
 } from '../../api/index.ts'
@@ -20,8 +20,11 @@ import type { Enrolment } from './enrolment.ts'
 
 /** Exists while the daemon is shared. It is deleted with the credentials. */
 const MARKER = 'vo/shared'
-/** The most connections of all guests together. Further ones are closed at once; the owner's socket is unaffected. */
-const CONNECTIONS_COUNT_MAX = 1_024
+/**
+ * The most connections to the socket: those of members, and as many again that have yet to be admitted or refused.
+ * Further ones are closed at once; the owner's socket is unaffected.
+ */
+const CONNECTIONS_COUNT_MAX = 2 * GUEST_CONNECTIONS_COUNT_MAX
 
 interface Dependencies {
   readonly data: DataDirectory
@@ -90,7 +93,7 @@ export class SharedListener {
     const path = join(directory(), sharedSocketName(self))
     const proof = toBase64url(crypto.sign(HELLO_CONTEXT, [process.getuid?.(), path]))
     const hello = { node: self, nodeName, grid: { name: vo.name, fingerprint: vo.fingerprint }, proof }
-    const guarded = guestSurface(await this.#surface.promise, {
+    const listener = guestListener(await this.#surface.promise, {
       self,
       trust: vo.trust,
       hello,
@@ -98,9 +101,7 @@ export class SharedListener {
       enrol: (request) => enrolment.forGuest(request),
       log,
     })
-    const server = await listenOnSocket(path, intake.guard(nodeListener(guarded, () => ({ via: 'guest' }), log)), {
-      allowSlowUploads: true,
-    })
+    const server = await listenOnSocket(path, intake.guard(listener), { allowSlowUploads: true })
     server.maxConnections = CONNECTIONS_COUNT_MAX
     this.#open = { server, path }
     chmodSync(path, 0o666)

@@ -1,10 +1,14 @@
 import { randomBytes } from 'node:crypto'
-import { describe, expect, test } from 'vitest'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { encode } from '../../../node/codec/index.ts'
 import { DaemonSessions } from '../../../node/daemon/accounts/index.ts'
 import type { SessionDependencies } from '../../../node/daemon/accounts/sessions.ts'
 import { createCrypto, signStatement } from '../../../node/keys/index.ts'
-import { guestSurface } from '../../../node/api/index.ts'
+import { guestListener, listenOnSocket } from '../../../node/api/index.ts'
+import { socketFetch } from '../../../node/client/index.ts'
 import { abandonVo, joinWithTicket, loadVo, loginTicketSigner, type Vo } from '../../../node/vo/index.ts'
 import type { Caller, SignedStatement } from '../../../overlay/contract/index.ts'
 import {
@@ -187,11 +191,21 @@ test('a logout is refused if it would end the last admin key or the last session
 test('the shared socket serves only a recent header that a logged-in member signed for this node', async () => {
   const { clock, vo, first, at, sign, sessions } = await withLaptop(Object.assign(new Clock(), { wallMs: Date.now() }))
   const node = first.nodeKey.id
-  const dependencies = { self: node, trust: vo.trust, log: console } as unknown as Parameters<typeof guestSurface>[1]
-  const surface = guestSurface(async (_, caller) => Response.json(caller), dependencies)
+  const dependencies = { self: node, trust: vo.trust, log: console } as unknown as Parameters<typeof guestListener>[1]
+  const directory = mkdtempSync(join(tmpdir(), 'roost-guest-'))
+  const socket = join(directory, 'socket')
+  const server = await listenOnSocket(
+    socket,
+    guestListener(async (_, caller) => Response.json(caller), dependencies),
+  )
+  onTestFinished(() => {
+    server.close()
+    rmSync(directory, { recursive: true })
+  })
+  const fetch = socketFetch(socket, { signal: new AbortController().signal, unreachableHint: '', returnsErrors: true })
   const ask = async (signed?: SignedStatement): Promise<any> => {
     const headers = signed ? { [GUEST_HEADER]: Buffer.from(encode(signed as unknown as Plain)).toString('base64') } : {}
-    return (await surface(new Request('http://roost/status', { headers }), { via: 'guest' })).json()
+    return (await fetch('/status', { headers })).json()
   }
   const good = await sign(GUEST_ACTION, { node })
   expect(await ask(good)).toMatchObject({ via: 'guest', member: { name: 'Ada' } })
