@@ -4,6 +4,7 @@ import { readHistory, writeHistory } from './history.ts'
 /**
  * Links the runs of a job in this machine's history. `ID.rerun` names the next run, in the order of submission. A partial
  * run repeats only some elements of an array, and its `ID.completes` names the run that supplies the others.
+ * grid-runs.ts adds the reruns from other machines.
  */
 
 type State = Pick<CommandContext, 'stateDir'>
@@ -20,7 +21,31 @@ export function recordRerun(context: State, id: string, repeated: Repetition): v
   writeHistory(context, `${latestRunOf(context, repeated.id)}.rerun`, id)
 }
 
-/** Returns the id of the job's latest rerun from this machine, or its own if it has none. */
+/** A rerun as the grid lists it. A partial one repeats some elements of `partOf`. */
+export interface ListedRerun {
+  readonly id: string
+  readonly partOf: string | undefined
+}
+
+/** Merges the grid's reruns of a job, oldest first, with those that only this machine knows. */
+export function recordListedReruns(context: State, firstId: string, listed: readonly ListedRerun[]): void {
+  const runs = [firstId, ...rerunsOf(context, firstId)]
+  let at = runs.length
+  for (const { id } of listed.toReversed())
+    if (runs.includes(id)) at = Math.max(1, runs.indexOf(id))
+    else runs.splice(at, 0, id)
+  const link = (key: string, id: string): void => {
+    if (readHistory(context, key) !== id) writeHistory(context, key, id)
+  }
+  for (const [before, id] of runs.slice(1).entries()) link(`${runs[before]}.rerun`, id)
+  for (const { id, partOf } of listed) {
+    if (partOf === undefined) continue
+    const earlier = partialRerunsOf(context, partOf).filter((run) => runs.indexOf(run) < runs.indexOf(id))
+    link(`${id}.completes`, earlier.at(-1) ?? partOf)
+  }
+}
+
+/** Returns the id of the job's latest known rerun, or its own if it has none. */
 export function latestRunOf(context: State, id: string): string {
   return rerunsOf(context, id).at(-1) ?? id
 }

@@ -244,6 +244,7 @@ export {
   startsWithAssignment,
   withoutAssignments,
   isLabelName,
+  LABELS_COUNT_MAX,
   isModuleName,
   ISOLATION_ATTRIBUTE,
   JOB_FORMAT,

@@ -8,11 +8,13 @@ import {
   isFinal,
   mergeFields,
   readDescription,
+  sandboxFileOf,
   subsetText,
   volumePathOf,
   type JobFields,
 } from '../../protocol/index.ts'
 import { findReservation, itemFileOf, itemLabels, listItems, shortId, type ItemList } from '../../client/index.ts'
+import { learnRerunsOf, withRunLabels } from '../grid-runs.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
 import { withEarlierResults, withoutChangedResults } from '../results/index.ts'
 import { withContinuation } from './continuation.ts'
@@ -79,6 +81,12 @@ export async function planRerun(
     ? await currentItems(context, past, wanted)
     : { items: undefined, elements: wanted }
   if (elements?.length === 0) return `job ${shortId(past.job.id)} has nothing to repeat: nothing has failed`
+  const { after = [], stage } = past.description
+  const sources = (stage.from ?? []).flatMap(({ url }) => sandboxFileOf(url) ?? [])
+  await learnRerunsOf(context, [
+    ...(past.description.array ? [past.id] : []),
+    ...[...after, ...sources].map(({ job }) => job),
+  ])
   const startsOver = overrides.fresh === true || overrides.resume === false
   const stored = startsOver && canContinue(past.description) ? withoutResults(past) : past
   const base = recipe
@@ -96,10 +104,12 @@ export async function planRerun(
     ...Object.fromEntries(Object.entries(base.raw).filter(([field]) => !DROPPED_FIELDS.has(field) || field in given)),
     ...(elements && wholeArray && { only: subsetText(wholeArray, elements) }),
   }
+  const repeats = { id: past.id, isPartial: elements !== undefined }
+  const labelled = withRunLabels(context, raw, past.description, repeats)
   const unlinked = checked({
     ...base,
-    raw: mergeFields(raw, await linkedFilesFor(context, past.description)),
-    repeats: { id: past.id, isPartial: elements !== undefined },
+    raw: mergeFields(labelled, await linkedFilesFor(context, past.description)),
+    repeats,
   })
   const original = recipe ? undefined : stored.description
   const linked = (await withEarlierResults(context, unlinked, [], original)).raw as JobFields

@@ -13,7 +13,8 @@ import {
 } from '../../protocol/index.ts'
 import { Journal } from '../../data/results/index.ts'
 import type { JobList, ResultPlan } from '../../service/index.ts'
-import { requestJson, shortId, type Submittable } from '../../client/index.ts'
+import { findJob, requestJson, shortId, type Submittable } from '../../client/index.ts'
+import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
 import { withoutChangedResults } from './changed-results.ts'
 import { ownPlan } from './plan.ts'
@@ -39,6 +40,8 @@ export async function withEarlierResults(
   const directory = await realPathOf(stage.directory ?? job.directory ?? '.')
   const results = new Set<string>()
   const dependencies = [...(singleton ? await lastNamesake(context, name, directory) : []), ...after]
+  const submittedBefore = dependencies.map(({ job: id }) => id).filter((id) => !pipeline?.includes(id))
+  for (const id of submittedBefore) if ((await findJob(context, id)).array) await learnRerunsOf(context, [id])
   const runs = dependencies.flatMap(({ job: id, on }) =>
     [...runsCompletedBy(context, id), id].map((run) => ({ id: run, on })),
   )
@@ -56,6 +59,14 @@ export async function withEarlierResults(
   }
   for (const reference of results) if (await isReplaced(context, reference, results)) results.delete(reference)
   if (results.size === 0) return job
+  for (const id of submittedBefore) {
+    const latest = partialRerunsOf(context, id).at(-1)
+    if (latest !== undefined && !results.has(latest) && !results.has(latest + SAME_ELEMENT))
+      context.output.progress(
+        `${name} depends on job ${shortId(id)}, but not on its rerun; for the newest results, depend on ${shortId(latest)}`,
+        'warning',
+      )
+  }
   const listed = original?.stage.results ? await fitToStoredFolder(context, original, [...results]) : [...results]
   if (listed.length > EARLIER_JOBS_MAX)
     context.output.progress(`${name} sees only the files of the last ${EARLIER_JOBS_MAX} jobs in its chain`, 'warning')

@@ -6,6 +6,7 @@ import { listResults, type ResultEntry, type Selection } from '../../data/result
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId, unitName } from '../../client/index.ts'
 import { sizeText } from '../../../lib/terminal/index.ts'
+import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
 import { fetchFolder, fetchResults } from './fetch.ts'
 import { findPlan } from './plan.ts'
@@ -43,6 +44,7 @@ export async function get(
   const selection = selectionOf(plan, names, options)
   const report = new FetchReport(context.output, { printsPaths: true })
   const { to, force, merge } = options
+  if (plan.isArray) await learnRerunsOf(context, [plan.id])
   const ids = [...runsCompletedBy(context, plan.id), plan.id, ...partialRerunsOf(context, plan.id)]
   const isWhole = !options.list && !selection.paths && options.unit === undefined && options.attempt === undefined
   const runs: ResultPlan[] = []

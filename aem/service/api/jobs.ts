@@ -98,8 +98,14 @@ export class JobApi {
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.everyNode(query.user)
     const { answers, unreached } = await controllers.list(query, nodes)
+    const reported = answers.flatMap(({ node, list }) => {
+      const owners = this.#dependencies.trust.members?.ownersOf?.(node) ?? []
+      return list.jobs.map(({ reportedBy: _claimed, ...job }) =>
+        owners.includes(job.owner) ? job : { ...job, reportedBy: node },
+      )
+    })
     // Older versions ignore `parent` and `node`.
-    const current = [...own, ...answers.flatMap(({ list }) => list.jobs)].filter(
+    const current = [...own, ...reported].filter(
       (job) => job.parent === (query.parent ?? job.parent) && mayBeOn(job, query.node),
     )
     const coverage = isAsked ? { unreached, logs } : controllers.jobCoverage({ answers, unreached }, logs)

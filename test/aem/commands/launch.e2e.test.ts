@@ -154,10 +154,28 @@ test('a dependant refuses a partial rerun whose other elements have no note', as
   })
   const state = 'export XDG_STATE_HOME="$PWD/.cache"'
   const [array, last] = (await project.sh(`${state}; roost submit --wait jobs.yaml`)).stdout.split('\n')
-  const outcome = await project.sh(
-    `${state}; roost rerun ${array}_2 && find .cache -name '*.completes' -delete && roost rerun ${last}`,
-  )
+  // Release 0.3 gave a rerun no labels, and noted only that it follows the array.
+  project.write('part.yaml', pipeline({ name: 'el', run: 'pwd', array: '1-2', only: 2 }))
+  const part = (await project.sh(`${state}; roost submit --wait part.yaml`)).stdout.trim()
+  project.write(`.cache/roost/history/${array}.rerun`, JSON.stringify(part))
+  const outcome = await project.sh(`${state}; roost rerun ${last}`)
   expect(outcome).toMatchObject({ status: 7, stderr: expect.stringContaining('has only some elements') })
+})
+
+test('a machine without a record of a partial rerun finds it in the grid', async () => {
+  const project = new Project(owner, { a: '1\n', b: 'x\n' })
+  const element = `'echo half >{}.out; grep -q x {} || cp {} {}.out; cmp {} {}.out'`
+  const array = (
+    await project.sh(`roost run ${REMOTE} -d --each '[ab]' ${element} && roost wait @last >&2`)
+  ).stdout.trim()
+  project.write('b', '5\n')
+  const rerun = (await project.sh(`roost rerun -d ${array} --failed && roost wait @last >&2`)).stdout.trim()
+  const elsewhere = (command: string) => project.sh(`export XDG_STATE_HOME="$(mktemp -dp "$HOME")"; ${command}`)
+  for (const id of [array, rerun])
+    expect(await elsewhere(`roost get ${id} --to ../${id} >&2 && cat ../${id}/?.out`)).toMatchObject({
+      stdout: '1\n5\n',
+    })
+  expect(await elsewhere(`roost run ${REMOTE} --here --after ${rerun} 'cat ?.out'`)).toMatchObject({ stdout: '1\n5\n' })
 })
 
 test('a file from an element and get follow partial reruns of an array without a folder', async () => {

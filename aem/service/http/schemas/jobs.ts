@@ -158,6 +158,9 @@ const jobSummarySchema = z
     interruption,
     reason: z.string(),
     controller: peer,
+    reportedBy: peer
+      .optional()
+      .openapi({ description: "The node that listed the job, unless it is this node or belongs to the job's owner." }),
     isStale,
     unitsCount: z.int().openapi({ description: 'For an array: the total over all elements.' }),
     reserved: reservedSchema.optional(),
