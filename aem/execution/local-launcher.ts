@@ -33,6 +33,7 @@ import { ownsPort, servePortRegistry } from './isolation/index.ts'
 import { GpuUse, UNUSED_GPU_MS, type GpuLoads } from './gpus/index.ts'
 import { ticketVariables } from './kerberos/index.ts'
 import { leftoversWarningIn } from './leftovers.ts'
+import { withStrayFilesWarning } from './stray-files.ts'
 import { usedSince, type Reading } from './metering/index.ts'
 import { holdsMergedElements } from './results/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
@@ -337,9 +338,12 @@ export class LocalLauncher implements BackEnd {
       if (unit.state === 'running' && unit.order.peers.includes(node)) this.#setup.writePeerFiles(unit)
   }
 
-  warningOf(unitId: UnitId): string | undefined {
+  warningOf(unitId: UnitId, wasKilled = false): string | undefined {
     const unit = this.#units.get(unitId)
-    return unit?.directory && (leftoversWarningIn(unit.directory.stream('stderr')) ?? this.#gpuUse.warningOf(unit))
+    if (!unit?.directory) return undefined
+    const stderr = unit.directory.stream('stderr')
+    const other = wasKilled ? undefined : (leftoversWarningIn(stderr) ?? this.#gpuUse.warningOf(unit))
+    return withStrayFilesWarning(unit.directory, other)
   }
 
   usageOf(unitId: UnitId): UnitUsage | undefined {

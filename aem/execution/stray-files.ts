@@ -1,6 +1,7 @@
-import { lstatSync, opendirSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, opendirSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { basename, dirname, join } from 'node:path'
+import { STRAY_FILES_WARNING } from '../protocol/index.ts'
 import { HOME_NAME } from './environment.ts'
 import { noteInOutput, type Unit } from './unit.ts'
 
@@ -16,6 +17,15 @@ const VISITED_COUNT_MAX = 1_000
 export function warnOfStrayFiles(unit: Unit): void {
   warnOfHomeFiles(unit)
   warnOfFilesBeside(unit)
+}
+
+/** Puts the warning about a finished unit's stray files, if it has any, before its other warning. */
+export function withStrayFilesWarning(
+  { path }: { readonly path: string },
+  other: string | undefined,
+): string | undefined {
+  if (!Object.values(STRAY_MARKERS).some((marker) => existsSync(join(path, marker)))) return other
+  return other === undefined ? STRAY_FILES_WARNING : `${STRAY_FILES_WARNING}; ${other}`
 }
 
 /** Names, once, the files that a finished unit has written to paths such as `../output`. Returns whether it did. */

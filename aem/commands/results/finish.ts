@@ -53,7 +53,14 @@ export async function finishJob(
   pipeline: readonly string[],
 ): Promise<FinishedJob> {
   const fetches = stage.here !== undefined || (stage.out.length > 0 && stage.to === undefined)
-  const ended = await jobEnd(context, { id, lastNumber: 1 }).catch(async (thrown: unknown) => {
+  const warnings = new Set<string>()
+  const warn = (text: string): void => {
+    // Every element of an array may have the same warning.
+    const kind = text.replace(/^element \d+: /, '')
+    if (!warnings.has(kind)) context.output.progress(`job ${shortId(id)}: ${inLocalTime(text)}`, 'warning')
+    warnings.add(kind)
+  }
+  const ended = await jobEnd(context, { id, lastNumber: 1 }, warn).catch(async (thrown: unknown) => {
     if (!context.signal.aborted) throw asRoostError(thrown)
     const short = shortId(id)
     if (fetches) await bringBack(context, id, { pipeline })

@@ -14,6 +14,7 @@ import { FetchReport, filesText, unitFields } from './report.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
 import { folderPath } from './submit-directory.ts'
+import { warnOfUnfetched } from './unfetched.ts'
 
 export interface GetOptions {
   readonly unit?: number
@@ -69,6 +70,8 @@ export async function get(
     for (const run of withNewestElements(runs))
       await fetchResults(context, run, { selection, to: to ?? '.', force, merge }, report)
   if (plan.folder && !selection.paths) await warnOfScriptErrors(context, plan)
+  for (const { id, missingCount } of selection.paths ? [] : runs)
+    if (missingCount === undefined) await warnOfUnfetched(context, id)
   report.throwIfIncomplete()
   for (const { id } of runs.filter(({ hasEnded }) => !hasEnded))
     context.output.progress(`job ${shortId(id)} has not ended, so its results may be incomplete`, 'warning')

@@ -1,7 +1,9 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime, printableLine } from '../../../lib/terminal/index.ts'
+import { STRAY_FILES_WARNING } from '../../protocol/index.ts'
 import { findJobs, jobEnd, reportInterruptions, shortId } from '../../client/index.ts'
 import { awaitBackups } from './finish.ts'
+import { warnOfUnfetched } from './unfetched.ts'
 
 /** The number of jobs whose interruptions are reported. Each costs a request every few seconds. */
 const WATCHED_COUNT_MAX = 32
@@ -16,6 +18,8 @@ export async function wait(context: CommandContext, names: readonly string[]): P
       const warn = (text: string): void => context.output.progress(`${shortId(id)}: ${inLocalTime(text)}`, 'warning')
       using _interruptions = at < WATCHED_COUNT_MAX ? reportInterruptions(grid, id, warn) : undefined
       const { state, exitCode, reason } = await jobEnd(grid, job, warn)
+      // Of the warnings from before the wait, the job has only the latest.
+      if (job.warning && !job.warning.text.includes(STRAY_FILES_WARNING)) await warnOfUnfetched(grid, id)
       await awaitBackups(grid, id)
       context.output.line(`${shortId(id)} ${state}: ${printableLine(inLocalTime(reason))}`)
       return { id, state, exitCode, reason }

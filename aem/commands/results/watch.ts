@@ -1,7 +1,14 @@
 import { RoostError, Semaphore } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
-import { elementIdOf, LEFTOVERS_WARNING, warningsIn, type JobEvent, type OutputStream } from '../../protocol/index.ts'
+import {
+  elementIdOf,
+  LEFTOVERS_WARNING,
+  STRAY_FILES_WARNING,
+  warningsIn,
+  type JobEvent,
+  type OutputStream,
+} from '../../protocol/index.ts'
 import { jobEvents, readingHeaders, reportInterruptions, unitName } from '../../client/index.ts'
 import { SetupProgress } from './setup-progress.ts'
 import { SharedStream } from './shared-stream.ts'
@@ -45,8 +52,10 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
     if (event.type === 'queued' && event.reason !== lastReason)
       context.output.progress(`queued: ${inLocalTime(event.reason)}`)
     if (event.type === 'queued') lastReason = event.reason
-    // Leftover processes are already reported in the unit's stderr.
-    const warnings = warningsIn(event).filter((text) => !text.endsWith(LEFTOVERS_WARNING))
+    // Leftover processes and stray files are already reported in the unit's stderr.
+    const warnings = warningsIn(event).filter(
+      (text) => !text.endsWith(LEFTOVERS_WARNING) && !text.endsWith(STRAY_FILES_WARNING),
+    )
     for (const warning of warnings) context.output.progress(warning, 'warning')
     if (event.type === 'elements') for (const one of event.events) followers.handleEvent(id, one.event, one.element)
     else followers.handleEvent(id, event)

@@ -16,7 +16,7 @@ import type {
 } from '../../protocol/index.ts'
 import type { BackEnd } from '../back-end.ts'
 import { unitEnvironment } from '../environment.ts'
-import { warnOfStrayFiles } from '../stray-files.ts'
+import { warnOfStrayFiles, withStrayFilesWarning } from '../stray-files.ts'
 import { consolePrefix, type RunningUnit } from '../exec/index.ts'
 import { endPacking, resume, suspend, type Freezer } from '../suspension.ts'
 import { Remover } from '../system/index.ts'
@@ -247,12 +247,13 @@ export class BatchLauncher implements BackEnd {
     return new Map<UnitId, never>()
   }
 
-  /** Returns the usage that the shim recorded when the unit ended. */
-  warningOf(unitId: UnitId): string | undefined {
+  warningOf(unitId: UnitId, wasKilled = false): string | undefined {
     const directory = this.#units.get(unitId)?.directory
-    return directory && leftoversWarningIn(directory.stream('stderr'))
+    if (!directory) return undefined
+    return withStrayFilesWarning(directory, wasKilled ? undefined : leftoversWarningIn(directory.stream('stderr')))
   }
 
+  /** Returns the usage that the shim recorded when the unit ended. */
   usageOf(unitId: UnitId): UnitUsage | undefined {
     const unit = this.#units.get(unitId)
     return unit && hasEnded(unit) ? unit.directory?.readUsage() : undefined

@@ -107,6 +107,7 @@ export {
   isSetupFailure,
   setupFailure,
   LEFTOVERS_WARNING,
+  STRAY_FILES_WARNING,
   unitEndFields,
   unitExit,
   type OutputStream,

@@ -84,6 +84,10 @@ export type UnitEnd = {
 export const LEFTOVERS_WARNING =
   'background processes were still running when the command exited, and were killed; end the command with `wait` to let them finish'
 
+/** The warning for files that a unit has left outside its sandbox. Other members can read it, so it names no file. */
+export const STRAY_FILES_WARNING =
+  'files that the job wrote to HOME or beside its folder are not fetched; `roost logs` names them'
+
 export const unitEndFields = {
   exit: unitExit,
   usage: shape.optional(unitUsage),

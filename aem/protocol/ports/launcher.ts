@@ -55,7 +55,7 @@ export interface Launcher {
   /** Returns a unit's usage so far, or undefined if it is unknown. */
   usageOf?(unitId: UnitId): UnitUsage | undefined
   /** Returns what the owner of an ended unit must be told, whatever its exit status. */
-  warningOf?(unitId: UnitId): string | undefined
+  warningOf?(unitId: UnitId, wasKilled?: boolean): string | undefined
   /** Returns the streams to which an ended unit is known to have written nothing. */
   emptyStreamsOf?(unitId: UnitId): readonly OutputStream[]
   /**

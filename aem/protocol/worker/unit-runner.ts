@@ -204,7 +204,8 @@ export class UnitRunner {
     // Whatever an evicted program returns, it has neither finished nor failed.
     const reason = evictionOf(unit)
     const outcome: UnitExit = reason === undefined ? exit : { kind: 'vanished', reason }
-    const warning = outcome.kind === 'exited' && !empty.includes('stderr') && launcher.warningOf?.(unit.id)
+    const hasRun = outcome.kind !== 'vanished' && outcome.kind !== 'unstartable'
+    const warning = hasRun && !empty.includes('stderr') && launcher.warningOf?.(unit.id, outcome.kind !== 'exited')
     const end = {
       exit: outcome,
       ...(usage && { usage }),

@@ -312,6 +312,16 @@ test('run --after starts from the files of the job that it waits for', async () 
   expect(project.read('result')).toBe('new\n')
 })
 
+test.each([
+  ['a batch script', '#!/bin/sh\n#SBATCH -t 5\ntouch ~/model'],
+  ['an array without a folder', 'run: test $ROOST_ARRAY_INDEX = 2 || touch ../model\narray: 1-2'],
+  ['a job that is killed', 'run: touch ../model; sleep 60\nlimits: { time: 2s }'],
+])('submit --wait, wait and get warn of the files that %s leaves outside its folder', async (_, job) => {
+  const project = new Project(owner, { job })
+  for (const command of ['submit --wait job', 'wait @last', 'get @last'])
+    expect((await project.sh(`roost ${command}`)).stderr.match(/are not fetched/g), command).toHaveLength(1)
+})
+
 test('a Slurm script gets its arguments, its item and the overridden options', async () => {
   const script = '#!/bin/sh\n#SBATCH -J old -o %x-%a.out\necho {} $SLURM_JOB_NAME "$@"\n'
   const project = new Project(owner, { 'job.sh': script, 'a.csv': '' })
