@@ -1,29 +1,16 @@
-import { hash } from 'node:crypto'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import {
   indexesOf,
   isFinal,
-  ITEM_SEPARATOR,
-  ITEMS_INPUT,
   parseElementId,
   readDescription,
   submittedIdOf,
-  withoutSecrets,
-  type InputFile,
   type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
-import {
-  readingHeaders,
-  requestJson,
-  shortId,
-  showJob,
-  withUpdates,
-  type InputSource,
-  refuseChild,
-} from '../../client/index.ts'
+import { readingHeaders, requestJson, shortId, showJob, withUpdates, refuseChild } from '../../client/index.ts'
 
 /** One of the user's jobs, as it was submitted and then updated. */
 export interface PastJob {
@@ -61,30 +48,4 @@ export function elementsToRepeat({ job, description }: PastJob, onlyFailed: bool
   const element = parseElementId(job.id)?.element
   if (element !== undefined) return [element]
   return description.wholeArray && description.array && [...indexesOf(description.array)]
-}
-
-/** Downloads the files that were sent with the submission itself, apart from its secrets. */
-export async function fetchInputs(context: CommandContext, { id, job }: PastJob): Promise<readonly InputSource[]> {
-  const inputs: InputSource[] = []
-  for (const input of withoutSecrets(job.inputs ?? []))
-    inputs.push({ name: input.name, file: input.name, bytes: await fetchInput(context, id, input) })
-  return inputs
-}
-
-export async function fetchItems(
-  context: CommandContext,
-  { id, job }: PastJob,
-): Promise<readonly string[] | undefined> {
-  const input = job.inputs?.find(({ name }) => name === ITEMS_INPUT)
-  return input && (await fetchInput(context, id, input)).toString().split(ITEM_SEPARATOR)
-}
-
-async function fetchInput(context: CommandContext, id: string, { name, sha256 }: InputFile): Promise<Buffer> {
-  const headers = await readingHeaders(context, id)
-  const response = await context.fetch(`http://roost/aem/jobs/${id}/inputs/${encodeURIComponent(name)}`, { headers })
-  const bytes = Buffer.from(await response.arrayBuffer())
-  if (hash('sha256', bytes) === sha256) return bytes
-  throw new RoostError('STORE_FAILED', `the stored input ${name} of job ${shortId(id)} is damaged`, {
-    hint: 'submit the job again from its files',
-  })
 }

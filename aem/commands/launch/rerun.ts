@@ -13,14 +13,23 @@ import {
   volumePathOf,
   type JobFields,
 } from '../../protocol/index.ts'
-import { findReservation, itemFileOf, itemLabels, listItems, shortId, type ItemList } from '../../client/index.ts'
+import {
+  fetchInputs,
+  fetchItems,
+  findReservation,
+  itemFileOf,
+  itemLabels,
+  listItems,
+  shortId,
+  type ItemList,
+} from '../../client/index.ts'
 import { learnRerunsOf, withRunLabels } from '../grid-runs.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
 import { withEarlierResults, withoutChangedResults } from '../results/index.ts'
 import { withContinuation } from './continuation.ts'
 import { modifiedMsOf, planFile } from './file-plans.ts'
 import { runInForeground } from './follow.ts'
-import { elementsToRepeat, fetchInputs, fetchItems, fetchPastJob, type PastJob } from './past-job.ts'
+import { elementsToRepeat, fetchPastJob, type PastJob } from './past-job.ts'
 import { checked, recipeOf, submitDetached, wasSignedHere, type Plan, type Recipe } from './plan.ts'
 import { dependenciesFor, linkedFilesFor, withoutResults, withoutStaleResults } from './rerun-links.ts'
 import { planCommand } from './run.ts'
