@@ -26,6 +26,7 @@ import { FetchReport, filesText } from './report.ts'
 import { folderPath, isSubmitDirectory } from './submit-directory.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
+import { staleItemsError } from './stale-items.ts'
 
 interface FetchOptions extends Pick<BringBackOptions, 'pipeline'> {
   readonly to: string
@@ -72,6 +73,7 @@ export async function bringBack(
       await fetchResults(context, plan, { to: '.', selection: { outputs }, updates: true }, report)
     const paths = [...new Set(report.files.map(({ path }) => path))]
     if (paths.length > 0) context.output.progress(`fetched ${filesText(paths.length, paths)}`)
+    if (plan.isArray && plan.after?.length) report.fail(await staleItemsError(context, plan.id))
     if (checksOutput) await warnOfScriptErrors(context, plan)
     report.throwIfIncomplete()
     return { isComplete: true, report: report.toJSON() }

@@ -13,6 +13,7 @@ import { findPlan } from './plan.ts'
 import { FetchReport, filesText, unitFields } from './report.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
+import { staleItemsError } from './stale-items.ts'
 import { folderPath } from './submit-directory.ts'
 import { warnOfUnfetched } from './unfetched.ts'
 
@@ -72,6 +73,7 @@ export async function get(
   if (plan.folder && !selection.paths) await warnOfScriptErrors(context, plan)
   for (const { id, missingCount } of selection.paths ? [] : runs)
     if (missingCount === undefined) await warnOfUnfetched(context, id)
+  if (isWhole && plan.isArray && plan.after?.length) report.fail(await staleItemsError(context, plan.id))
   report.throwIfIncomplete()
   for (const { id } of runs.filter(({ hasEnded }) => !hasEnded))
     context.output.progress(`job ${shortId(id)} has not ended, so its results may be incomplete`, 'warning')

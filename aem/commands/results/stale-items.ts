@@ -1,0 +1,106 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, matchesGlob, relative, resolve } from 'node:path'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import type { CommandContext } from '../../../overlay/contract/index.ts'
+import { earlierJobFor, submittedIdOf, type Each } from '../../protocol/index.ts'
+import { Destination, download, Journal, listResults, type ListedEntry } from '../../data/results/index.ts'
+import type { Job } from '../../service/index.ts'
+import { fetchItems, itemFileOf, listItems, shortId, showJob } from '../../client/index.ts'
+import { rerunsOf } from '../runs.ts'
+import { findPlan } from './plan.ts'
+import { filesText } from './report.ts'
+import { resultSource } from './source.ts'
+
+/** The items of `each` are listed at submission, so the jobs that it waits for can outdate them. */
+
+/** A result of a job whose files the array started with. */
+interface Inherited extends ListedEntry {
+  readonly jobId: string
+}
+
+/** Returns a `CONFLICT` if an array's dependencies have changed its items. Warns if it cannot tell. */
+export async function staleItemsError(context: CommandContext, id: string): Promise<RoostError | undefined> {
+  const name = shortId(id)
+  try {
+    const change = await findChange(context, await showJob(context, id))
+    if (change === undefined) return undefined
+    return new RoostError(
+      'CONFLICT',
+      `the items of job ${name} were listed at submission, but a job before it ${change}`,
+      { hint: `fetch the results with \`roost get ${name}\`, and list the items again with \`roost rerun ${name}\`` },
+    )
+  } catch (thrown) {
+    const { message } = asRoostError(thrown)
+    context.output.progress(`cannot check whether earlier jobs changed the items of job ${name}: ${message}`, 'warning')
+    return undefined
+  }
+}
+
+async function findChange(context: CommandContext, job: Job): Promise<string | undefined> {
+  const { each, stage } = job.description ?? {}
+  if (!each || !stage?.results?.length || !(job.description?.after || job.description?.singleton)) return undefined
+  const directory = stage.directory ?? '/'
+  const nameOf = (path: string): string => relative(directory, resolve(directory, path))
+  const results: Inherited[] = []
+  for (const jobId of stage.results.map((reference) => earlierJobFor(reference))) {
+    // A job that continues an earlier run starts with that run's files.
+    if (rerunsOf(context, submittedIdOf(jobId)).includes(job.id)) continue
+    const { units } = await findPlan(context, jobId)
+    const { entries, failures } = await listResults(resultSource(context, jobId), units, {})
+    if (failures[0]) throw failures[0].error
+    for (const listed of entries) results.push({ ...listed, jobId })
+  }
+  const items = (await fetchItems(context, { id: job.id, job })) ?? []
+  const file = itemFileOf(each)
+  if (file === undefined) {
+    const patterns = (each.files ?? []).map((pattern) => nameOf(pattern) + (pattern.endsWith('/') ? '/' : ''))
+    return changeOfMatches(patterns, items.map(nameOf), results)
+  }
+  const last = results.findLast(({ entry }) => entry.name === nameOf(file))
+  if (last?.entry.type !== 'file') return undefined
+  // The user may have edited a list that was fetched before the submission.
+  const record = new Journal(context.stateDir, directory).recordOf(last.entry.name)
+  if (record && submittedIdOf(record.job) === submittedIdOf(last.jobId) && record.atMs < job.submittedAtMs)
+    return undefined
+  return JSON.stringify(await itemsIn(context, last, each)) === JSON.stringify(items) ? undefined : `rewrote ${file}`
+}
+
+/** Describes how results, oldest first, change the matches of patterns. A pattern that ends in `/` matches directories. */
+export function changeOfMatches(
+  patterns: readonly string[],
+  items: readonly string[],
+  results: readonly Pick<ListedEntry, 'entry'>[],
+): string | undefined {
+  const [listed, current] = [new Set(items), new Set(items)]
+  for (const { entry } of results) {
+    if (entry.type === 'deleted') current.delete(entry.name)
+    if (entry.type !== 'file' && entry.type !== 'link' && entry.type !== 'directory') continue
+    const parts = entry.name.split('/')
+    for (let count = 1; count <= parts.length; count++) {
+      const path = parts.slice(0, count).join('/')
+      const spelled = count < parts.length || entry.type === 'directory' ? `${path}/` : path
+      const isMatch = (pattern: string): boolean => matchesGlob(pattern.endsWith('/') ? spelled : path, pattern)
+      if (listed.has(path) || patterns.some(isMatch)) current.add(path)
+    }
+  }
+  const created = [...current].filter((name) => !listed.has(name))
+  const deleted = items.filter((name) => !current.has(name))
+  const changes = Object.entries({ created, deleted }).filter(([, names]) => names.length > 0)
+  return changes.map(([verb, names]) => `${verb} ${filesText(names.length, names)}`).join(' and ') || undefined
+}
+
+async function itemsIn(context: CommandContext, list: Inherited, each: Each): Promise<readonly string[]> {
+  const directory = mkdtempSync(join(tmpdir(), 'roost-items-'))
+  try {
+    const destination = new Destination(directory, { policy: { decide: () => 'replace' } })
+    const { skipped } = await download(resultSource(context, list.jobId), [list], destination)
+    if (skipped[0]) throw new RoostError('TRANSFER_FAILED', skipped[0].reason)
+    const source = each.lines !== undefined ? 'lines' : each.table !== undefined ? 'table' : 'commands'
+    // A file that is empty or invalid has none of the items.
+    const { items } = await listItems({ [source]: list.entry.name }, directory).catch(() => ({ items: [] }))
+    return items
+  } finally {
+    rmSync(directory, { recursive: true, force: true })
+  }
+}
