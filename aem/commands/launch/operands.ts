@@ -1,9 +1,11 @@
+import type { EventEmitter } from 'node:events'
 import { existsSync, statSync } from 'node:fs'
 import { dirname, extname, isAbsolute, normalize } from 'node:path'
 import type { Command } from 'commander'
 import { nearest, RoostError } from '../../../overlay/index.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
 import type { JobOptions } from '../job-options.ts'
+import { checkLateOptions } from './late-options.ts'
 
 /** Options of `run` that many programs have too. After the program's name, they were probably meant for it. */
 const AMBIGUOUS = /^(?:-[dit]+|-[dit]*p.*|--(?:detach|commands|port|tty|interactive)(?:=.*)?)$/
@@ -12,8 +14,15 @@ const SCRIPT_FLAGS: ReadonlySet<string> = new Set(['--output', '-o', '-b', '-d',
 const HELP_FLAGS: ReadonlySet<string> = new Set(['-h', '--help'])
 
 /** Makes `run` accept unquoted patterns, and refuse a command line that it could misread. */
-export function guardCommandWords(command: Command): void {
+export function guardCommandWords(command: Command, output: Output): void {
   const parse = command.parseOptions.bind(command)
+  // The parent has removed the global options from the words that the command parses.
+  const checkWholeLine = (): void => {
+    const { rawArgs } = command.parent as Command & { readonly rawArgs: readonly string[] }
+    checkLateOptions(command, withExpandedInputs(withExpandedInputs(rawArgs, '--in'), '--each'), output)
+  }
+  // `--version` ends the parent's parsing.
+  ;(command.parent as unknown as EventEmitter).prependListener('option:version', checkWholeLine)
   command.parseOptions = (words) => {
     const parsed = parse(withExpandedInputs(withExpandedInputs(words, '--in'), '--each'))
     const earlier = earlierOperands(command, words)
@@ -22,10 +31,12 @@ export function guardCommandWords(command: Command): void {
     if (args.length + 2 === words.length - before.length || program === '') return parsed
     requireQuotedPattern(program, command.opts())
     const late = before.slice(earlier.length > 0 ? 0 : before.lastIndexOf(program)).find((word) => AMBIGUOUS.test(word))
-    if (late === undefined) return parsed
-    throw new RoostError('USAGE', `${late} could be an option of roost or of ${program}`, {
-      hint: "put roost's options first, then `--`, then the command",
-    })
+    if (late !== undefined)
+      throw new RoostError('USAGE', `${late} could be an option of roost or of ${program}`, {
+        hint: "put roost's options first, then `--`, then the command",
+      })
+    checkWholeLine()
+    return parsed
   }
 }
 

@@ -249,9 +249,9 @@ describe('submit', () => {
 })
 
 describe('the command line', () => {
-  async function parse(line: string): Promise<unknown[]> {
-    const program = new Command().exitOverride().option('--json')
-    registerLaunch(program, contextWith([]))
+  async function parse(line: string, notes: string[] = []): Promise<unknown[]> {
+    const program = new Command().exitOverride().option('--json').option('--config <file>').version('1', '--version')
+    registerLaunch(program, contextWith(notes))
     let parsed: unknown[] = []
     for (const command of program.commands)
       command.action(() => void (parsed = [command.args.join(' '), command.opts()]))
@@ -272,9 +272,28 @@ describe('the command line', () => {
   })
 
   test.each([
+    ['run --here sh t.sh --resume --name x', '--resume --name x'],
+    ['run python fit.py --config=c', '--config=c'],
+    ['run ./train --resume', '--resume'],
+    ['run echo\thello --cores 2', undefined],
+    ['run true --json', undefined],
+    ['--config run run -yc 2 --name n sleep 1', undefined],
+    ['run --here -- head -n 1 d', undefined],
+  ])('%s warns that roost took %s', async (line, taken) => {
+    const notes: string[] = []
+    await parse(line, notes)
+    expect(notes).toEqual(taken ? [expect.stringContaining(`took \`${taken}\``)] : [])
+  })
+
+  test.each([
     ['submit f --dryrun', 'unknown option'],
     ['run grep -i x', 'could be'],
     ['run -c 1 mkdir -p x', 'could be'],
+    ['run head -n 1 d', '-n 1 could be'],
+    ['run --here head -n1 d', '-n1 could be'],
+    ['run du -h d', '-h could be'],
+    ['run python --config c fit.py', '--config c could be'],
+    ['run tool --version x', '--version could be'],
   ])('%s is refused', async (line, message) => {
     await expect(parse(line)).rejects.toThrow(message)
   })

@@ -1,0 +1,62 @@
+import type { Command } from 'commander'
+import { RoostError } from '../../../overlay/index.ts'
+import type { Output } from '../../../overlay/contract/index.ts'
+
+/** A word of the user's command, or one of roost's options with its value. */
+interface Token {
+  readonly text: string
+  readonly isOption: boolean
+}
+
+/**
+ * Checks for roost's options after the program's name in `run`, where they may be meant for the program. Throws `USAGE`
+ * if one stands between the command's words, and warns if they follow it. `args` is the whole command line.
+ */
+export function checkLateOptions(command: Command, args: readonly string[], output: Output): void {
+  const tokens = tokensOf(command, args) ?? []
+  const [name, program, ...rest] = tokens.filter(({ isOption }) => !isOption)
+  if (name?.text !== command.name() || !program) return
+  const late = tokens.slice(tokens.indexOf(program)).filter(({ isOption }) => isOption)
+  const [first] = late
+  if (!first) return
+  const last = rest.at(-1)
+  if (last && tokens.indexOf(first) < tokens.indexOf(last))
+    throw new RoostError('USAGE', `${first.text} could be an option of roost or of ${program.text}`, {
+      hint: "put roost's options first, then `--`, then the command",
+    })
+  // A quoted command line has its own arguments in it, and scripts append --json to any command.
+  if (!last && (/\s/.test(program.text) || late.every(({ text }) => text === '--json'))) return
+  const taken = late.map(({ text }) => text).join(' ')
+  output.progress(
+    `roost took \`${taken}\` as its own; to pass options to ${program.text}, put \`--\` before the command`,
+    'warning',
+  )
+}
+
+/** Splits a command line as the parser will. Returns undefined if the parser will report an unknown option. */
+function tokensOf({ options, parent }: Command, args: readonly string[]): Token[] | undefined {
+  const known = [...options, ...(parent?.options ?? []), { short: '-h', long: '--help', required: false }]
+  const tokens: Token[] = []
+  const rest = [...args]
+  while (rest.length > 0) {
+    const text = rest.shift()!
+    if (text === '--') return [...tokens, ...rest.map((word) => ({ text: word, isOption: false }))]
+    if (!/^-[^\d.]/.test(text)) {
+      tokens.push({ text, isOption: false })
+      continue
+    }
+    const flags = text.startsWith('--')
+      ? [text.replace(/=.*/s, '')]
+      : text
+          .slice(1)
+          .split('')
+          .map((letter) => `-${letter}`)
+    const found = flags.map((flag) => known.find(({ short, long }) => flag === short || flag === long))
+    // In a group of letters, everything after the first one with a value is that value.
+    const at = found.findIndex((option) => !option || option.required)
+    if (at !== -1 && !found[at]) return undefined
+    const takesNext = at === flags.length - 1 && !text.includes('=')
+    tokens.push({ text: [text, ...rest.splice(0, Number(takesNext))].join(' '), isOption: true })
+  }
+  return tokens
+}
