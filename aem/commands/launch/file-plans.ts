@@ -2,7 +2,7 @@ import { statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { dependencyFields, parseSlurmTime, TIME_EXAMPLES, type JobText } from '../../description/index.ts'
+import { dependencyFields, expectsSlurm, parseSlurmTime, TIME_EXAMPLES, type JobText } from '../../description/index.ts'
 import {
   ACTIVE_ENVIRONMENT,
   activePrefix,
@@ -70,6 +70,11 @@ export async function planFile(
     if (job.description.interactive && !options.foreground)
       throw job.placed(malformedJob(['interactive'], 'only `roost run` can start an interactive job'))
     const fields = withImpliedFolder(withActiveEnvironment(job))
+    if (job.script && !(fields['stage'] as JobFields | undefined)?.['here'] && expectsSlurm(job.script.text))
+      context.output.progress(
+        `${file} has no #SBATCH line, so your folder is not sent and no files come back; add --here, or \`#ROOST batch: true\` to the script`,
+        'warning',
+      )
     const { run } = job.description
     const {
       raw,

@@ -1,6 +1,6 @@
 export { isScript } from './directives.ts'
 export { NEXTFLOW_LABEL } from './nextflow-task.ts'
-export { parseScript } from './script.ts'
+export { expectsSlurm, parseScript } from './script.ts'
 export { hasDialectDirectives } from './dialects/index.ts'
 export { exportVariables } from './exported-variables.ts'
 export { dependencyFields, optionsNamed, SBATCH_OPTIONS, slurmBytes } from './sbatch/index.ts'

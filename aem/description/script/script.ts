@@ -153,8 +153,12 @@ function runnableText(text: string, isBatch: boolean, draft: Draft): string {
 
 /** Gives `srun` and the `SLURM_` variables to a single-node script that uses them but has no directives. */
 function offerSlurmEnvironment(text: string, draft: Draft, { overrides }: ReadOptions): void {
-  if ((overrides?.['nodes'] ?? 1) !== 1 || directivesIn(text).above.length > 0) return
-  if (/^(?![ \t]*#).*\b(SLURM_|srun\b)/m.test(text)) draft.setDefault(['tasks'], {})
+  if ((overrides?.['nodes'] ?? 1) === 1 && expectsSlurm(text)) draft.setDefault(['tasks'], {})
+}
+
+/** Returns whether a script has no directives, but uses `srun` or a `SLURM_` variable. */
+export function expectsSlurm(text: string): boolean {
+  return directivesIn(text).above.length === 0 && /^(?![ \t]*#).*\b(SLURM_|srun\b)/m.test(text)
 }
 
 /** Parses the `#ROOST` lines as one YAML table. Everything else is blanked out, so that positions match the script. */

@@ -342,6 +342,13 @@ test.each([
   expect(await project.sh('roost rerun @last && cat out/*')).toMatchObject({ status: 0, stdout: '1\n2\n3\n' })
 })
 
+test('a Slurm script without directives is told how to send its folder', async () => {
+  const project = new Project(owner, { job: '#!/bin/sh\ncd $SLURM_SUBMIT_DIR\nsort data >res\n', data: 'd\n' })
+  expect((await project.sh('roost submit --wait job')).stderr).toContain('your folder is not sent')
+  expect((await project.sh('roost submit --wait --here job')).stderr).not.toContain('your folder is not sent')
+  expect(project.read('res')).toBe('d\n')
+})
+
 test('a Slurm script gets its arguments, its item and the overridden options', async () => {
   const script = '#!/bin/sh\n#SBATCH -J old -o %x-%a.out\necho {} $SLURM_JOB_NAME "$@"\n'
   const project = new Project(owner, { 'job.sh': script, 'a.csv': '' })
