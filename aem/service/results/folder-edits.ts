@@ -1,4 +1,4 @@
-import { lutimesSync } from 'node:fs'
+import { lutimesSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
 import { visitAll } from '../../execution/index.ts'
 import { diskPath, TimeSlice } from '../../data/folders/index.ts'
@@ -53,6 +53,11 @@ export class FolderEdits {
     for (const edit of this.#edits.values())
       if (submittedAtMs < edit.mtimeMs && edit.mtimeMs <= lastWriteMs)
         edit.laterMs = Math.max(edit.laterMs ?? 0, Math.ceil(lastWriteMs) + 1)
+  }
+
+  /** Returns whether a file is an edit that a result was not made from. */
+  isUnseenBy(entry: ResultEntry, { mtimeMs }: Stats): boolean {
+    return this.#edits.get(entry.name)?.mtimeMs === mtimeMs && !this.wasSentLater(entry)
   }
 
   /** Returns whether a job started from an edited file, which had a later time in its sandbox too. */

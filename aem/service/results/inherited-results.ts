@@ -102,8 +102,13 @@ async function apply(
   const units = await plans.unitsOf(call.jobId, call.signal)
   const exited = units.filter(({ hasExited }) => hasExited)
   const listing = await (overlay ? listOverlay(source, exited) : PagedListing.of(source, exited, { hashes: true }))
+  const lostEdits = new Set<string>()
+  const record: ReplacePolicy['record'] = (name, digest, entry, previous) => {
+    if (!previous || previous.digest === digest || isUnchangedInput(previous, entry)) return
+    if (edits.isUnseenBy(entry, previous.stats)) lostEdits.add(name)
+  }
   const destination = new Destination(sandbox, {
-    policy: overlay ? { decide: () => 'replace' } : LAST_WRITER_WINS,
+    policy: overlay ? { decide: () => 'replace' } : { ...LAST_WRITER_WINS, record },
     suffix: `.roost-${call.jobId.slice(0, 10)}`,
   })
   const nameOf = (id: JobId): string => outlines.get(id)!.name
@@ -118,6 +123,11 @@ async function apply(
   const warnings = [exited.length < units.length ? ['the files of its unfinished units are not included'] : []]
   if (spared.size > 0) warnings.push(['the results of other elements that it deleted are kept'])
   for (const { entries } of listing.pages()) warnings.push(await applyPage(source, entries, destination))
+  warnings.push(
+    [...lostEdits].map(
+      (name) => `wrote ${JSON.stringify(name)} after you edited it, so this job does not see your edit`,
+    ),
+  )
   if (!overlay) await edits.add(listing, outlines.get(submittedIdOf(call.jobId))!.submittedAtMs)
   listings.push(listing)
   return warnings.flat().map((text) => `job ${call.jobId}: ${text}`)

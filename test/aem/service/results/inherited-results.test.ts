@@ -86,3 +86,12 @@ test('an edited file that a later job of the chain has deleted stays deleted', a
   await inherit(sandbox, [[[file('out', 'one')]], [[deletion]]])
   expect(readdirSync(sandbox)).toEqual(['out'])
 })
+
+test('warns of an edit that a job has overwritten, but not of older or newer files', async () => {
+  const seconds = { old: -5, edited: 30, later: 70 }
+  const base = { bytes: 1, mtimeMs: SUBMITTED_AT_MS - 5_000 }
+  const written = Object.keys(seconds).map((name) => ({ ...file(name, 'one'), base }))
+  expect(await inherit(sandboxWith(seconds), [[written]])).toEqual([
+    `job ${jobIdAt(0)}: wrote "edited" after you edited it, so this job does not see your edit`,
+  ])
+})
