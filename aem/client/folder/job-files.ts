@@ -9,7 +9,7 @@ import type { FolderContext, FolderJob } from './folder-job.ts'
 
 /** Lists a job's inputs. In its folder, that includes what earlier jobs wrote, even if Git ignores it. */
 export async function selectJobFiles(
-  { stateDir, signal }: FolderContext,
+  { stateDir, signal, output }: FolderContext,
   job: FolderJob,
   inputs: readonly LocalInput[],
   onProgress: (entriesCount: number) => void = () => {},
@@ -27,6 +27,14 @@ export async function selectJobFiles(
   }
   const selection = await selectFiles(inputs, { signal, onProgress, earlier })
   for (const { path } of selection.results) job.sentResults.add(path)
+  const isResult = ({ type, path }: Selection['entries'][number]): boolean =>
+    type === 'file' && !isTaken(path) && journal.recordOf(path) !== undefined
+  const [first, ...others] = job.fresh ? selection.entries.filter(isResult) : []
+  if (first)
+    output?.progress(
+      `--fresh still sends the results of earlier jobs that Git does not ignore: ${first.path}${others.length > 0 ? ` and ${others.length} more` : ''}; to start without them, delete them or list them in .roostignore`,
+      'warning',
+    )
   return selection
 }
 

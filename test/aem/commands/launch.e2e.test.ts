@@ -349,6 +349,12 @@ test('a Slurm script without directives is told how to send its folder', async (
   expect(project.read('res')).toBe('d\n')
 })
 
+test('--fresh names the earlier results that it still sends', async () => {
+  const project = new Project(owner, { '.gitignore': 'ignored\n' })
+  await project.sh(`roost run ${REMOTE} --here 'touch state ignored'`)
+  expect((await project.sh('roost rerun @last --fresh')).stderr).toContain('that Git does not ignore: state;')
+})
+
 test('a Slurm script gets its arguments, its item and the overridden options', async () => {
   const script = '#!/bin/sh\n#SBATCH -J old -o %x-%a.out\necho {} $SLURM_JOB_NAME "$@"\n'
   const project = new Project(owner, { 'job.sh': script, 'a.csv': '' })
