@@ -103,7 +103,7 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
       if (cause)
         throw new RoostError(thrown.code, `${thrown.message}; this machine's replica has stopped: ${cause.message}`, {
           certain: thrown.certain,
-          data: thrown.data,
+          ...(thrown.data && { data: thrown.data }),
           hint: cause.hint,
           cause,
         })

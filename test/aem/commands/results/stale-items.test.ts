@@ -11,10 +11,8 @@ test.each([
   ['p/*', '-p/a p/b', 'created 1 file (p/b) and deleted 1 file (p/a)'],
   ['p/*', '-p/a p/a p/b -p/b', undefined],
 ])('the matches of %s after `%s`: %s', (pattern, changes, expected) => {
-  const results = changes
-    .split(' ')
-    .map((word) => ({
-      entry: { type: word.startsWith('-') ? 'deleted' : 'file', name: word.replace('-', '') } as ResultEntry,
-    }))
+  const results = changes.split(' ').map((word) => ({
+    entry: { type: word.startsWith('-') ? 'deleted' : 'file', name: word.replace('-', '') } as ResultEntry,
+  }))
   expect(changeOfMatches([pattern], ['p/a'], results)).toBe(expected)
 })
