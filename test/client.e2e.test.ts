@@ -123,6 +123,15 @@ test('a job gets the ignored results of earlier ones, unless it is fresh', async
   expect(logs).toEqual(['x', 'xx', 'x', 'x'])
 })
 
+test('a handle that did not submit a job warns of its results, and fetches them on request', async () => {
+  const directory = folderWith({ input: 'a' })
+  const job = await client.job((await client.run('cp input copy', { here: true, directory })).id)
+  await job.wait()
+  expect([treeOf(directory)['copy'], job.warnings]).toEqual([undefined, [expect.stringContaining('not fetched')]])
+  await job.wait({ download: true })
+  expect(treeOf(directory)['copy']).toBe('a')
+})
+
 test('refuses a number that JavaScript has rounded', async () => {
   const fields = { labels: { seed: Number(1799084839339285351n) } }
   for (const start of [() => client.run('true', fields), () => client.submit({ run: 'true', env: fields.labels })])

@@ -11,7 +11,10 @@ export interface WaitOptions {
   readonly timeoutMs?: number
   /** Throws `UNIT_FAILED`, with the job as `data.job`, unless it succeeds. Default: true. */
   readonly check?: boolean
-  /** Brings back the results of a job that this handle submitted with `here`. Default: true. */
+  /**
+   * Brings back the results of a job that was submitted with `here`. By default, only the handle that submitted it does,
+   * and any other adds to `warnings`.
+   */
   readonly download?: boolean
 }
 
@@ -34,7 +37,8 @@ export class JobHandle {
   readonly #api: Api
   readonly #path: string
   readonly #warnings: string[]
-  #isDownloadDue: boolean
+  readonly #isSubmitter: boolean
+  #isDownloadDue = true
 
   /** `submission` is given if this program has just submitted the job. */
   constructor(api: Api, id: string, submission?: { readonly warnings: readonly string[] }) {
@@ -42,7 +46,7 @@ export class JobHandle {
     this.#api = api
     this.#path = `/jobs/${encodeURIComponent(id)}`
     this.#warnings = [...(submission?.warnings ?? [])]
-    this.#isDownloadDue = submission !== undefined
+    this.#isSubmitter = submission !== undefined
   }
 
   /** What was skipped or left at risk when the job was submitted, or when `wait` fetched its results. */
@@ -60,10 +64,13 @@ export class JobHandle {
   }
 
   /** Waits for the job to end, also across a restart of the daemon. */
-  async wait({ timeoutMs = Infinity, check = true, download = true }: WaitOptions = {}): Promise<Job> {
+  async wait({ timeoutMs = Infinity, check = true, download }: WaitOptions = {}): Promise<Job> {
     const job = await this.#untilEnded(performance.now() + timeoutMs)
     const { here, shared } = job.description?.stage ?? {}
-    if (download && this.#isDownloadDue && here && !shared && job.startedAtMs !== undefined) {
+    const hasResults = this.#isDownloadDue && here && !shared && job.startedAtMs !== undefined
+    if (hasResults && download === undefined && !this.#isSubmitter)
+      this.#warnings.push(`the results of job ${job.id} were not fetched; use wait({ download: true })`)
+    else if (hasResults && download !== false) {
       try {
         this.#warnings.push(...(await this.download()).warnings)
         this.#isDownloadDue = false

@@ -92,6 +92,16 @@ def test_explains_mistakes(grid, tmp_path):
         roost.connect(data_dir=tmp_path).find()
 
 
+def test_a_found_job_warns_of_its_results_and_fetches_them_on_request(grid, tmp_path, caplog):
+    (tmp_path / "input").write_text("a")
+    job = grid.job(grid.run("cp input copy", here=True, directory=tmp_path).id)
+    job.wait()
+    assert "were not fetched" in caplog.text
+    assert not (tmp_path / "copy").exists()
+    job.wait(download=True)
+    assert (tmp_path / "copy").read_text() == "a"
+
+
 def test_a_scoped_token_limits_the_client(grid):
     token = grid.api.post("/node/tokens", scopes=["read"])["token"]
     reader = roost.connect(url=grid.api.get("/status")["api"] + "/v1", token=token)
