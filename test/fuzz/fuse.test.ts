@@ -73,7 +73,11 @@ async function connect(): Promise<(bytes: Buffer) => Promise<number | undefined>
 
 test('valid requests succeed, and each kind of invalid one gets its errno', async () => {
   const send = await connect()
-  for (const bytes of SESSION) expect(await send(bytes), `opcode ${bytes[4]}`).toBe(0)
+  for (const bytes of SESSION) {
+    // The file has just had other names, so its first open makes the kernel walk the path again.
+    if (bytes[4] === 14) expect(await send(bytes)).toBe(constants.errno.ESTALE)
+    expect(await send(bytes), `opcode ${bytes[4]}`).toBe(0)
+  }
   for (const [code, bytes] of [
     ['ENOSYS', request(999, 1n)],
     ['EINVAL', request(15, 2n, 1n)],
