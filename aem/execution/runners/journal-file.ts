@@ -118,7 +118,7 @@ export class JournalFile {
   readHeader(): JournalHeader | undefined {
     const record = this.#read('journal', (fd) => readRecord(fd, 0))?.record
     if (record?.type !== 'header') return undefined
-    if (record.version === VERSION) return { ...record, order: restoreOrder(record.order) }
+    if (record.version === VERSION) return record.order && { ...record, order: restoreOrder(record.order) }
     throw new RoostError('STORE_FAILED', `the journal in ${this.path} has the unknown version ${record.version}`, {
       hint: 'run the newer version of roost that wrote it',
     })
