@@ -60,6 +60,8 @@ const nodeReportShape = shape.record({
   /** The keys of the owners' orders that the node obeys. */
   obeyed: shape.optional(shape.list(text, 2 * GROUP_COUNT_MAX)),
   unreplicated: texts,
+  /** The kinds of the replicas whose plugins do not run on the node. Older daemons do not tell. */
+  dormantKinds: shape.optional(shape.list(text, GROUP_COUNT_MAX)),
   isRetiring: shape.boolean,
   hasSetAside: shape.boolean,
   /** The number of running units. Only the node that is about to leave reports it. */
@@ -103,6 +105,7 @@ export async function reportReplicas(
     hasSetAside,
     obeyed: recovery.obeyedOwnerOrders.slice(0, 2 * GROUP_COUNT_MAX),
     unreplicated: recovery.unreplicated(),
+    dormantKinds: recovery.dormantKinds(),
     isRetiring,
   }
 }

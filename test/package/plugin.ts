@@ -74,7 +74,11 @@ try {
   await roost('ada', 'down')
   for (const name of ['bob', 'cyd']) await enable(name)
   await assert.rejects(roost('bob', 'late', 'runs', '--add', '1'), /no answer from ada.*GROUP_UNREACHABLE/)
+  // Nor may they start over while that machine runs without the plugin.
+  configure('ada', { './tally': {} })
   await roost('ada', 'up', '--detach')
+  await assert.rejects(roost('bob', 'late', 'runs', '--add', '1'), /late is stored on ada, without its plugin/)
+  await enable('ada')
   assert.equal(await roost('bob', 'late', 'runs', '--add', '1'), '8')
   console.log('passed')
 } finally {

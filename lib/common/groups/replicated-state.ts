@@ -17,6 +17,7 @@ import type {
   RegistryRequest,
 } from '../../../overlay/index.ts'
 import type { AnyService, AskOptions, GroupAsker, Host, ReplicatedService } from '../../../overlay/contract/index.ts'
+import { boundedJson } from '../../http/index.ts'
 import { NameRecords } from './name-records.ts'
 import { registryVoters } from './registry-voters.ts'
 
@@ -27,8 +28,10 @@ const PROBE_MS = 5_000
 const CREATE_MS = 30_000
 const FIND_MS = 3_000
 const PLACEMENT_MS = 5_000
+const REPORT_BYTES_MAX = 4 * 1024 ** 2
 
 const attemptShape = shape.record({ attempt: shape.integer() })
+const reportShape = shape.record({ dormantKinds: shape.optional(shape.list(shape.text(64), 65_536)) })
 const requestShape = shape.union({
   look: shape.record({}),
   confirm: shape.record({}),
@@ -103,6 +106,8 @@ class StateGroup {
   readonly #placement: ReplicaPlacement
   /** The machines that have answered since the plugin started here, with or without the plugin. */
   readonly #heard = new Set<PeerId>()
+  /** The machines that had a replica, but not the plugin, when they were last asked. */
+  readonly #dormant = new Set<PeerId>()
   #ensured: Promise<void> | undefined
 
   constructor(host: Host, kind: string) {
@@ -186,8 +191,15 @@ class StateGroup {
    * A machine that has been silent ever since this one got the plugin may therefore have created the group alone.
    */
   #requireAllHeard(): void {
-    const names = this.#unheard().map((id) => this.#host.nodes.get(id)?.name ?? id)
-    if (names.length > 0) throw mayExist(this.#kind, `no answer from ${names.join(', ')} since the plugin started here`)
+    const namesOf = (ids: readonly PeerId[]): string => ids.map((id) => this.#host.nodes.get(id)?.name ?? id).join(', ')
+    const dormant = registryVoters(this.#host, this.#kind).filter((id) => this.#dormant.has(id))
+    if (dormant.length > 0)
+      throw new RoostError('GROUP_UNREACHABLE', `${this.#kind} is stored on ${namesOf(dormant)}, without its plugin`, {
+        hint: 'start the plugin there; `roost doctor` on that machine says if it has failed to load',
+      })
+    const unheard = this.#unheard()
+    if (unheard.length > 0)
+      throw mayExist(this.#kind, `no answer from ${namesOf(unheard)} since the plugin started here`)
   }
 
   async #learnFromNewcomers(): Promise<void> {
@@ -207,10 +219,11 @@ class StateGroup {
 
   /**
    * Resolves with undefined if the node does not have the plugin. Rejects if the plugin is starting or has failed there,
-   * because that node may know of a group.
+   * because that node may know of a group, and if the node still has a replica.
    */
   async #ask(node: PeerId, request: RegistryRequest): Promise<NameRecord | undefined> {
     const record = await this.#call(node, request)
+    if (record) this.#dormant.delete(node)
     if (record) return record
     // A daemon serves HTTP only once its plugins have started, and answers for a failed one with its error.
     const { peerFetch, dataDir } = this.#host
@@ -219,7 +232,26 @@ class StateGroup {
     })
     await response.body?.cancel()
     if (response.status >= 500) throw new RoostError('PLUGIN_FAILED', `the plugin is not running on ${node}`)
+    if (await this.#hasDormantReplica(node)) {
+      this.#dormant.add(node)
+      throw new RoostError('PLUGIN_FAILED', `${node} has a replica, but does not run the plugin`)
+    }
+    this.#dormant.delete(node)
     return this.#call(node, request)
+  }
+
+  async #hasDormantReplica(node: PeerId): Promise<boolean> {
+    const response = await this.#host.peerFetch(node)('http://peer/node/replicas', {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: '{}',
+      signal: AbortSignal.timeout(PROBE_MS),
+    })
+    const report = await boundedJson(response, REPORT_BYTES_MAX)
+    // The first release has no such route.
+    if (response.status === 404) return false
+    if (!response.ok) throw new RoostError('PLUGIN_FAILED', `${node} did not list its replicas`)
+    return reportShape(report, 'report').dormantKinds?.includes(this.#kind) === true
   }
 
   async #call(node: PeerId, request: RegistryRequest): Promise<NameRecord | undefined> {

@@ -256,6 +256,12 @@ export class GroupRecovery implements RecoveryView {
     return reports
   }
 
+  /** Lists the kinds of the stored replicas that no running plugin has registered. */
+  dormantKinds(): string[] {
+    const { kinds } = this.#host
+    return [...new Set(this.#host.stored().map((id) => splitGroupId(id).kind))].filter((kind) => !kinds.has(kind))
+  }
+
   /** Lists the set-aside replicas that have changes that the current generation lacks, after `afterIndex`. */
   setAside(): Promise<{ readonly id: string; readonly afterIndex: number }[]> {
     return this.#mutex.run(() => this.#findDiverged())
