@@ -12,7 +12,6 @@ import { ping } from '@libp2p/ping'
 import type { Ping } from '@libp2p/ping'
 import { multiaddr } from '@multiformats/multiaddr'
 import { yamux } from '@libp2p/yamux'
-import { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
 import { RoostError } from '../../../overlay/index.ts'
 import {
@@ -26,6 +25,7 @@ import {
 import { EVENT_BYTES_MAX, RPC_LIMITS, TOPICS } from '../pubsub/index.ts'
 import { JoinRelay, type Gate } from '../admission/index.ts'
 import { withBackpressure } from './circuit-relay.ts'
+import { GridDatastore } from './datastore.ts'
 import { abortLateStreams, abortWithoutGoodbye } from './late-streams.ts'
 import {
   cachePeers,
@@ -131,7 +131,7 @@ export async function makeGridNode(
   const limits = { ...RELAY_LIMITS, ...relay }
   const joinRelay = new JoinRelay(gate, counters)
   let reservations: ReservationStore | undefined
-  const datastore = store === undefined ? undefined : new LevelDatastore(store)
+  const datastore = store === undefined ? undefined : new GridDatastore(store)
   let records: RecordStore | undefined
   if (typeof store === 'string') await datastore!.open()
   let sockets: SocketTransport | undefined
