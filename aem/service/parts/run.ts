@@ -1,3 +1,5 @@
+import { join } from 'node:path'
+import { LOG_RESERVE, reserveLogSpace } from '../../../lib/common/disk/index.ts'
 import { startTask } from '../../../lib/common/index.ts'
 import type { Attributes } from '../../../overlay/index.ts'
 import { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, VOLUMES_ATTRIBUTE, type JobPorts } from '../../protocol/index.ts'
@@ -31,6 +33,9 @@ export async function startUpkeep(parts: Parts): Promise<void> {
   void gpus?.refresh()
   const tasks = [
     startTask(host, { name: 'job archive trimming', intervalMs: 3_600_000, firstDelayMs: 0 }, () => archive.trim()),
+    startTask(host, { name: 'job database reserve', ...LOG_RESERVE }, () =>
+      reserveLogSpace(join(host.dataDir, 'database')),
+    ),
     startTask(host, { name: 'job proxy lookup', intervalMs: 60_000 }, () => parts.isolation.resolveProxy()),
     startTask(host, { name: 'guest job checks', intervalMs: GUEST_CHECK_MS }, async () => parts.lending?.checkGuests()),
     startTask(host, { name: 'checkpoint collection', intervalMs: 60_000 }, () => checkpoints.collectGarbage()),

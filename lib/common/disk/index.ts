@@ -8,7 +8,7 @@ export {
 } from './write-file.ts'
 export type { WriteFileOptions } from './write-file.ts'
 export { Flusher, SINGLE_SYNCS_COUNT_MAX } from './flusher.ts'
-export { requireSpaceToReopen } from './database-space.ts'
+export { LOG_RESERVE, requireSpaceToReopen, reserveLogSpace } from './database-space.ts'
 export { isAbandonedPart, isPartName, partNameFor, partPrefixOf } from './part-names.ts'
 export { StateFile, StateFileError } from './state-file.ts'
 export { StateTable } from './state-table.ts'

@@ -1,3 +1,4 @@
+import { LOG_RESERVE, reserveLogSpace } from '../../../lib/common/disk/index.ts'
 import { startTask } from '../../../lib/common/index.ts'
 import { currentRequest } from '../../api/index.ts'
 import { startPolicies, type Policies } from '../../policy/index.ts'
@@ -11,6 +12,7 @@ import type { Discovering } from './neighbours.ts'
 const GROUPS_OWNER = 'roost:groups'
 /** Deletes the quarantined data of replica groups once it has expired. */
 const PURGE = { name: 'quarantine purge', intervalMs: 86_400_000 }
+const RESERVE = { name: 'replica database reserve', ...LOG_RESERVE }
 
 export interface Serving extends Discovering {
   readonly policies: Policies
@@ -50,6 +52,7 @@ export async function startServices(earlier: Discovering, cleanups: AsyncDisposa
   })
   cleanups.defer(() => groups.stop())
   cleanups.defer(startTask(earlier, PURGE, () => database.purge()).stop)
+  cleanups.defer(startTask(earlier, RESERVE, () => reserveLogSpace(data.file('groups'))).stop)
   cleanups.defer(followRecoveryOrders({ vo, groups, network }, { maintenance, lending }, announce))
   const restored =
     restoredMarker &&

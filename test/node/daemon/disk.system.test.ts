@@ -137,6 +137,29 @@ describe('a full disk', () => {
     await machine.json('cancel', id)
   })
 
+  test('does not keep a job from being cancelled, if the machine had room when it started', async (context) => {
+    const disk = smallDisk(65_536)
+    if (disk === undefined) return context.skip(NO_MOUNT)
+    const [other, full] = [machineOn(), machineOn({ ROOST_NAME: 'full', ROOST_DATA: join(disk.path, 'data') })]
+    await other.up()
+    await full.up('--join', (await other.json('invite')).ticket)
+    await other.untilAlive(2)
+    const start = (): Promise<{ id: string }> =>
+      other.json('run', '--detach', '--where', 'Name == "full"', '--env', `PAD=${'x'.repeat(8_000)}`, 'sleep 600')
+    const { id } = await start()
+    const stateOf = async (job: string): Promise<string> => (await other.ask(`/aem/jobs/${job}`)).state
+    await until('the job runs', async () => (await stateOf(id)) === 'running')
+    await until('the worker has a replica of the job log', async () =>
+      (await full.ask('/node/replicas', {})).replicas.some((one: { id: string }) => one.id.startsWith('jobs.')),
+    )
+    disk.fill()
+    // These submissions need more than the rest of the last block of the replica's log.
+    for (const waiting of [await start(), await start()]) await other.json('cancel', waiting.id)
+    await other.json('cancel', id)
+    await until('the job is cancelled', async () => (await stateOf(id)) === 'cancelled')
+    expect((await full.run('doctor')).stdout).not.toContain('replica of')
+  })
+
   test('fails the unit that filled it, but not the daemon', async (context) => {
     const disk = smallDisk(4_096)
     if (disk === undefined) return context.skip(NO_MOUNT)
