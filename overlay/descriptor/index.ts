@@ -2,6 +2,7 @@ export { DescriptorChecker, VERIFIED_COUNT_MAX } from './checker.ts'
 export { descriptorsIn, plainColumns, type Column, type Columns, type NoteBytes } from './column.ts'
 export {
   ADDRESS_CHARS_MAX,
+  ADDRESS_COUNT_MAX,
   checkDescriptor,
   DESCRIPTOR_CLOCK_TOLERANCE_MS,
   DESCRIPTOR_BYTES_MAX,

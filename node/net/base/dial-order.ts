@@ -1,5 +1,4 @@
-import { hostOf, isLoopback, isRelayed } from './addresses.ts'
-import { isPrivate } from './subnets.ts'
+import { hostOf, isLoopback, isPrivate, isRelayed } from './addresses.ts'
 
 /**
  * Orders a peer's addresses for dialing: local subnets, public, relayed, other private addresses, and finally loopback.

@@ -1,5 +1,15 @@
 export { abortConnection } from './abort-connection.ts'
-export { dnsNameOf, hostOf, isLoopback, isRelayed, outwardAddresses } from './addresses.ts'
+export { AddressChooser } from './address-chooser.ts'
+export {
+  bridgeRankOf,
+  dnsNameOf,
+  hostOf,
+  isLoopback,
+  isPrivate,
+  isRelayed,
+  networkOf,
+  outwardAddresses,
+} from './addresses.ts'
 export type {
   Admission,
   Admitted,
@@ -20,7 +30,7 @@ export type {
 export { Counters } from './counters.ts'
 export { compareAddresses } from './dial-order.ts'
 export { openStream } from './open-stream.ts'
-export { isPrivate, Subnets } from './subnets.ts'
+export { Subnets } from './subnets.ts'
 export { SETUP_TIMEOUT_MS } from './timeouts.ts'
 export { mismatchHint, nameOf, Versions, versionsText, type VersionMismatch } from './versions.ts'
 export {

@@ -59,26 +59,3 @@ export class Subnets {
       .join()
   }
 }
-
-const PRIVATE = new BlockList()
-for (const [network, prefix] of [
-  ['10.0.0.0', 8],
-  ['172.16.0.0', 12],
-  ['192.168.0.0', 16],
-  ['100.64.0.0', 10],
-  ['169.254.0.0', 16],
-  ['127.0.0.0', 8],
-] as const)
-  PRIVATE.addSubnet(network, prefix, 'ipv4')
-for (const [network, prefix] of [
-  ['fc00::', 7],
-  ['fe80::', 10],
-  ['::1', 128],
-] as const)
-  PRIVATE.addSubnet(network, prefix, 'ipv6')
-
-/** Returns whether an IP address is private (RFC 1918, 6598, 4193), link-local or loopback. */
-export function isPrivate(host: string): boolean {
-  const family = isIP(host)
-  return family !== 0 && PRIVATE.check(host, family === 4 ? 'ipv4' : 'ipv6')
-}

@@ -1,10 +1,11 @@
 import type { Connection, Logger, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { BoundedMap, RoostError } from '../../../overlay/index.ts'
+import { ADDRESS_COUNT_MAX, BoundedMap, RoostError } from '../../../overlay/index.ts'
 import type { CallEnv, CallWire, Log, PeerId, ProtocolHost } from '../../../overlay/index.ts'
 import { PeerScorer } from '../admission/index.ts'
-import { Counters, isRelayed, outwardAddresses, SETUP_TIMEOUT_MS, Versions } from '../base/index.ts'
+import { AddressChooser, bridgeRankOf, Counters, hostOf, isRelayed, outwardAddresses } from '../base/index.ts'
+import { SETUP_TIMEOUT_MS, Versions } from '../base/index.ts'
 import { parseAddress } from '../connections/index.ts'
 import { Driver } from '../messaging/index.ts'
 import { inTime, messageOf, type Reporter } from './callbacks.ts'
@@ -35,6 +36,7 @@ export class EmbeddedNetwork {
   readonly protocol: string
   readonly driver: Driver
   readonly counters = new Counters()
+  readonly chooser = new AddressChooser()
   readonly stalls: Stalls
   readonly #components: ResourceDiscoveryComponents
   readonly #admit: NonNullable<ResourceDiscoveryInit['admit']>
@@ -101,7 +103,22 @@ export class EmbeddedNetwork {
   /** Returns the addresses for this node's descriptor. Only relayed ones need its id. */
   ownAddresses(): readonly string[] {
     const addresses = outwardAddresses(this.#components.addressManager.getAddresses().map(String))
-    return addresses.map((address) => (isRelayed(address) ? address : address.replace(`/p2p/${this.host.self}`, '')))
+    const all = addresses.map((address) =>
+      isRelayed(address) ? address : address.replace(`/p2p/${this.host.self}`, ''),
+    )
+    const chosen = this.chooser.choose(all)
+    this.#reportOmitted(all, chosen)
+    return chosen
+  }
+
+  /** Reports the hosts that are not advertised with any transport, except for those of bridges. */
+  #reportOmitted(all: readonly string[], chosen: readonly string[]): void {
+    const hosts = new Set(chosen.map(hostOf))
+    const omitted = all.filter((address) => !hosts.has(hostOf(address)) && bridgeRankOf(address) === 0)
+    if (omitted.length === 0) return
+    const message = `resourceDiscovery: a node advertises at most ${ADDRESS_COUNT_MAX} addresses, so peers will not learn ${omitted.join(', ')}`
+    const hint = "choose the addresses with libp2p's addresses.listen or addresses.announceFilter"
+    this.#reporter.report('addresses', new RoostError('USAGE', message, { hint }))
   }
 
   /** Returns whether this node has an address that needs no relay. */

@@ -109,6 +109,7 @@ export class OverlayNode {
     this.#listen('connection:open', ({ detail: { direction, remotePeer, remoteAddr } }) => {
       const peer = remotePeer.toString()
       this.#makeRoom()
+      if (network.chooser.noteConnection(remoteAddr.toString())) this.#advertiseAddresses()
       if (direction === 'outbound' && !network.isOpening(peer))
         void this.#greet({ peer, addresses: [remoteAddr.toString()] })
     })

@@ -1,7 +1,7 @@
 import { repeat, type Repeating } from '../../../lib/common/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
-import { isPrivate, type Reach, type DialBackResult } from '../base/index.ts'
+import { isPrivate, networkOf, type Reach, type DialBackResult } from '../base/index.ts'
 import type { DialBackReply } from '../dial-back.ts'
 
 /**
@@ -205,9 +205,4 @@ export class ReachMonitor {
 /** Returns the number of successful dial-backs minus the number of failed ones. */
 function balance(dialBacks: readonly DialBackResult[]): number {
   return dialBacks.reduce((sum, { answer }) => sum + (answer === 'reached' ? 1 : answer === 'not-reached' ? -1 : 0), 0)
-}
-
-/** Returns the IPv4 /24 or IPv6 /48 prefix. Hosts that share it usually share their route to us. */
-function networkOf(host: string): string {
-  return host.includes(':') ? host.split(':').slice(0, 3).join(':') : host.split('.').slice(0, 3).join('.')
 }

@@ -5,6 +5,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { CallEnv, PeerId, Runtime } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 import {
+  AddressChooser,
   dnsNameOf,
   endpointOf,
   isWebSocket,
@@ -38,8 +39,6 @@ import { pathOf } from '../transport/index.ts'
 
 /** The timeout for a dial-back request: one dial per port in sequence, plus the round trip. */
 const ASK_MS = DIAL_BACK_PORTS_COUNT_MAX * DIAL_BACK_MS + 2_000
-/** The maximum number of advertised addresses, which is a descriptor's limit. */
-const ADDRESSES_COUNT_MAX = 8
 
 export interface ReachabilityDependencies {
   readonly node: GridNode
@@ -59,6 +58,7 @@ export class Reachability {
   readonly #parts: ReachabilityDependencies
   readonly #monitor: ReachMonitor
   readonly #relays: Relays
+  readonly #chooser = new AddressChooser()
   readonly #listeners = new Set<(addresses: readonly string[]) => void>()
   #calls: CallEnv<DialBackRequest, DialBackReply> | undefined
   #announced: readonly string[] = []
@@ -118,7 +118,10 @@ export class Reachability {
     })
     this.#calls = driver.serve(dialBackWire, service)
     this.#puncher = new HolePuncher(this.#parts)
-    gate.onConnection((connection) => this.#upgradeToDirect(connection))
+    gate.onConnection((connection) => {
+      this.#chooser.noteConnection(connection.remoteAddr.toString())
+      this.#upgradeToDirect(connection)
+    })
     // kad-dht would keep a peer that has switched to client mode until a query to it fails.
     node.libp2p.addEventListener('peer:update', ({ detail: { peer, previous } }) => {
       if (previous?.protocols.includes(KAD_PROTOCOL) !== true || peer.protocols.includes(KAD_PROTOCOL)) return
@@ -147,10 +150,8 @@ export class Reachability {
       .filter(({ host }) => !isOutdated(host))
       .map(({ host, port }) => `${tcpAddress({ host, port })}/p2p/${self}`)
     const elsewhere = this.#monitor.isReachable === false ? this.#relays.addresses() : seen
-    return [...new Set([...this.#announced, ...outwardAddresses([...elsewhere, ...direct])])].slice(
-      0,
-      ADDRESSES_COUNT_MAX,
-    )
+    const all = [...this.#announced, ...outwardAddresses([...elsewhere, ...direct])]
+    return this.#chooser.choose(all, [...this.#announced, ...elsewhere])
   }
 
   onAddresses(listener: (addresses: readonly string[]) => void): () => void {

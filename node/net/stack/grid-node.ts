@@ -15,6 +15,7 @@ import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { RoostError } from '../../../overlay/index.ts'
 import {
+  bridgeRankOf,
   compareAddresses,
   isRelayed,
   SETUP_TIMEOUT_MS,
@@ -143,8 +144,14 @@ export async function makeGridNode(
     addresses: {
       listen: [...listen],
       // libp2p would withhold an interface's public address until AutoNAT, which roost does not run, has confirmed it.
-      announceFilter: () =>
-        [...new Set([...announce, ...sockets!.addresses().map(String)])].map((one) => multiaddr(one + self)),
+      announceFilter() {
+        // A relay's clients and the DHT use only the first few.
+        const own = sockets!
+          .addresses()
+          .map(String)
+          .toSorted((one, other) => bridgeRankOf(one) - bridgeRankOf(other))
+        return [...new Set([...announce, ...own])].map((one) => multiaddr(one + self))
+      },
     },
     ...(datastore !== undefined && { datastore }),
     peerStore: NO_PEER_EXPIRY,

@@ -181,3 +181,20 @@ test('a search survives a reader that blocks the event loop for longer than any 
   }
   expect(found).toHaveLength(3)
 })
+
+test('advertises a link that follows eight bridges, and reports a host that does not fit', async () => {
+  const errors: string[] = []
+  const onError = ({ message }: Error): void => void errors.push(message)
+  const advertised = async (hosts: string[]): Promise<string[]> => {
+    const announce = hosts.map((host) => `/ip4/${host}/tcp/1`)
+    const node = await start({ onError }, { addresses: { listen: ['/ip4/127.0.0.1/tcp/0'], announce } })
+    const [own] = await Array.fromAsync(node.services.resources.find('true'))
+    return own!.multiaddrs.map((address) => String(address).split('/')[2]!)
+  }
+  const bridges = Array.from({ length: 8 }, (_, index) => `172.${17 + index}.0.1`)
+  expect(await advertised([...bridges, '192.168.77.2'])).toEqual(['192.168.77.2', ...bridges.slice(0, 7)])
+  expect(errors).toEqual([])
+  const links = Array.from({ length: 9 }, (_, index) => `10.${index}.0.2`)
+  expect(await advertised(links)).toEqual(links.slice(0, 8))
+  expect(errors).toEqual([expect.stringContaining('will not learn /ip4/10.8.0.2/tcp/1')])
+})
