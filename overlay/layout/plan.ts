@@ -1,5 +1,6 @@
 import { attributeOf, knownAttribute, resolvedName, scopeOf, type Attributes } from '../attributes/index.ts'
-import { conjunctsOf, evaluate, isDeterministic, isTrue, referencedNames, type Expression } from '../classad/index.ts'
+import { childrenOf, conjunctsOf, evaluate, isDeterministic, isTrue } from '../classad/index.ts'
+import { referencedNames, SCOPE_NAMES, type Expression } from '../classad/index.ts'
 import type { Descriptor } from '../descriptor/index.ts'
 import type { Runtime } from '../env/index.ts'
 import type { Box } from './boxes.ts'
@@ -66,6 +67,12 @@ function isAmong(name: string, live: readonly string[]): boolean {
 
 function read(expression: Expression): { names: string[]; isDeterministic: boolean } {
   const names = [...referencedNames(expression)].map((name) => resolvedName(name).toLowerCase())
-  const isStatic = names.every((name) => knownAttribute(name)?.dynamic !== true)
+  const isStatic = !hasScopeWord(expression) && names.every((name) => knownAttribute(name)?.dynamic !== true)
   return { names, isDeterministic: isStatic && isDeterministic(expression) }
+}
+
+/** Returns whether a word such as `Other` stands alone. It may name a dynamic attribute, which `referencedNames` omits. */
+function hasScopeWord(expression: Expression): boolean {
+  if (expression.kind !== 'attribute') return childrenOf(expression).some(hasScopeWord)
+  return expression.scope === 'near' && SCOPE_NAMES.has(expression.name.toLowerCase())
 }
