@@ -6,6 +6,7 @@ import type { DiscoveryProtocol } from './protocols/index.ts'
 import { assumptionsOf } from './scenario/assumptions.ts'
 import { userFailure } from './scenario/custom.ts'
 import type { Scenario, Sections } from './scenario/index.ts'
+import { nonFiniteWarnings } from './report/index.ts'
 import { resultWarnings } from './scenario/warnings.ts'
 import { type GivenSettings, type ReadSettings, readSettings, SETTING_NAMES, settingsInForce } from './settings.ts'
 
@@ -62,16 +63,20 @@ export async function play(scenario: Scenario, options: PlayOptions): Promise<Re
   const checks: (() => string | false)[] = []
   const simulation = new Simulation({ seed, replay, codecMode, ...network })
   const startedMs = performance.now()
+  const usesModule = [scenario.name, given.protocol ?? ''].some((name) => moduleFileOf(name) !== undefined)
   const cpuBefore = process.cpuUsage()
   const samples = drawsFor(seed, 'story')
   const sections = await scenario
     .play({ simulation, nodesCount, settings, network, samples, progress, warnIf: (check) => void checks.push(check) })
     .catch((thrown: unknown) => {
-      const usesModule = [scenario.name, given.protocol ?? ''].some((name) => moduleFileOf(name) !== undefined)
       throw usesModule ? userFailure(thrown, replay) : thrown
     })
   const cpu = process.cpuUsage(cpuBefore)
-  const late = [...checks.flatMap((check) => check() || []), ...resultWarnings(sections, settings)]
+  const late = [
+    ...checks.flatMap((check) => check() || []),
+    ...resultWarnings(sections, settings),
+    ...(usesModule ? nonFiniteWarnings(sections) : []),
+  ]
   for (const warning of late) progress(`warning: ${warning}`)
   return {
     scenario: scenario.name,

@@ -18,18 +18,30 @@ const SAMPLE_SIZES: readonly (readonly [results: RegExp, size: string])[] = [
 /** Lists a run's scalar results by path. Lists and series are omitted. */
 export function valuesOf(sections: Sections): Values {
   const values: Record<string, number | string | null> = {}
-  const add = (path: string, value: unknown): void => {
-    if (typeof value === 'number') values[path] = Number.isFinite(value) ? value : null
-    else if (value === null || value === undefined) values[path] = null
-    else if (typeof value !== 'object') values[path] = String(value)
-    else if (!Array.isArray(value))
-      for (const [name, part] of Object.entries(value)) if (name !== SERIES) add(`${path}.${name}`, part)
-  }
-  for (const [name, section] of Object.entries(sections)) add(name, section)
+  for (const [path, value] of scalarsOf(sections))
+    values[path] = typeof value === 'number' && !Number.isFinite(value) ? null : value
   for (const path of Object.keys(values)) if (isPlaceholder(path, values)) values[path] = null
   // Losing a job shortens the time to the last completion, so that time is a makespan only if all jobs completed.
   if (Number(values['jobs.completedShare'] ?? 1) < 1) values['jobs.makespanMs'] = null
   return values
+}
+
+/** Warns about each result that is NaN or infinite, since `valuesOf` treats it as missing. */
+export function nonFiniteWarnings(sections: Sections): string[] {
+  return scalarsOf(sections)
+    .filter(([, value]) => typeof value === 'number' && !Number.isFinite(value))
+    .map(([path, value]) => `The result ${path} is ${value}, so it counts as missing and is left out of any mean.`)
+}
+
+function scalarsOf(sections: Sections): (readonly [path: string, value: number | string | null])[] {
+  const under = (path: string, value: unknown): ReturnType<typeof scalarsOf> => {
+    if (typeof value === 'number') return [[path, value]]
+    if (value === null || value === undefined) return [[path, null]]
+    if (typeof value !== 'object') return [[path, String(value)]]
+    if (Array.isArray(value)) return []
+    return Object.entries(value).flatMap(([name, part]) => (name === SERIES ? [] : under(`${path}.${name}`, part)))
+  }
+  return Object.entries(sections).flatMap(([name, section]) => under(name, section))
 }
 
 /** Reports whether a released JSON field holds -1, 0 or 1 in place of a value. Averaging those would bias a sweep. */

@@ -66,9 +66,11 @@ function describeRange({ points, scenario }: Summary, headlines: readonly string
 function describePoint(summary: Summary, headlines: readonly string[]): string[] {
   const point = summary.points.find(({ results }) => results.size > 0)
   if (point === undefined) return []
-  const means = headlines
-    .slice(0, 4)
-    .map((path) => `${lowered(labelOf(path, summary.scenario.report)[0])} ${meanText(summary, point, path)}`)
+  const means = headlines.slice(0, 4).map((path) => {
+    const { n = 0 } = point.metrics[path] ?? {}
+    const only = n < point.results.size ? ` (n = ${n})` : ''
+    return `${lowered(labelOf(path, summary.scenario.report)[0])} ${meanText(summary, point, path)}${only}`
+  })
   const where = summary.axes.length > 0 ? ` with ${pointName(summary.axes, point.values)}` : ''
   return [`The means over ${quantityText(point.results.size, 'seeds')}${where} were: ${listOf(means) || 'none'}.`]
 }

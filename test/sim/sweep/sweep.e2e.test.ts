@@ -119,3 +119,13 @@ test('the grid, this machine and `sim run` agree, with a protocol module and an 
   const { traceHash } = await machine.json('sim', 'run', ...settings, '--protocol', 'roost', '--seed', '2')
   expect(read('b.csv')).toContain(`\nroost,2,ok,${traceHash},`)
 })
+
+test('warns about results that are not finite', async () => {
+  const results = '{ gated: { ratio: seed === 2 ? NaN : seed, waitMs: seed === 3 ? Infinity : seed } }'
+  writeFileSync(pathOf('odd.mjs'), GATED.replace('{ gated: { seedCount: seed } }', results))
+  const { warnings } = await machine.json('sim', 'sweep', './odd.mjs', '--seeds', '3', '--jobs', '1')
+  expect(warnings).toEqual([
+    expect.stringContaining('In 1 of 3 runs: The result gated.ratio is NaN'),
+    expect.stringContaining('In 1 of 3 runs: The result gated.waitMs is Infinity'),
+  ])
+})

@@ -80,6 +80,7 @@ test('failed runs and missing values are counted, and not averaged as 0', () => 
   )
   const outline = outlineOf(summary)
   expect(outline.findings[0]).toContain('1 of 3 runs failed')
+  expect(outline.findings[1]).toBe('The means over 2 seeds were: satisfied queries 100% (n = 1).')
   expect(outline.headlines.rows).toEqual([['Satisfied queries (%)', '100 (n = 1)']])
   expect(pageOf(outline)).toMatch(/&lt;broken&gt;.*roost sim run churn --nodes 500 --seed 1 --queries 1/)
 })
