@@ -1,5 +1,5 @@
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client'
-import type { Metrics } from '../../overlay/contract/index.ts'
+import type { Log, Metrics } from '../../overlay/contract/index.ts'
 
 /** The sampling interval for event loop delay. The default of 10 ms would wake an idle process 100 times per second. */
 const LAG_SAMPLE_MS = 100
@@ -27,8 +27,11 @@ export class MetricsRegistry {
     this.#sources.push({ prefix, read })
   }
 
-  /** Returns a factory for metrics under a prefix, and a function that unregisters them. */
-  section(prefix: string): { metrics: Metrics; remove(): void } {
+  /**
+   * Returns a factory for metrics under a prefix, and a function that unregisters them. A gauge has no sample while it
+   * throws or returns no number. Its first error is logged.
+   */
+  section(prefix: string, log?: Log): { metrics: Metrics; remove(): void } {
     const names: string[] = []
     const full = (name: string): string => {
       const metric = metricName(prefix, name)
@@ -41,11 +44,21 @@ export class MetricsRegistry {
         return { add: (count = 1) => counter.inc(count) }
       },
       gauge: (name, help, read) => {
+        let hasFailed = false
         const gauge: Gauge = new Gauge({
           name: full(name),
           help,
           registers: [this.#registry],
-          collect: () => gauge.set(read()),
+          collect() {
+            gauge.remove()
+            try {
+              const value: number | undefined = read()
+              if (value !== undefined) gauge.set(value)
+            } catch (cause) {
+              if (!hasFailed) log?.warn({ gauge: name, cause }, 'failed to read a gauge')
+              hasFailed = true
+            }
+          },
         })
       },
     }

@@ -79,7 +79,8 @@ export async function leaseHost(
   const { network, nodes, applications, groups, policy, userDir } = dependencies
   const dataDir = join(dependencies.dataDir, 'plugins', plugin.name)
   await mkdir(dataDir, { recursive: true, mode: 0o700 })
-  const section = dependencies.metrics.section(plugin.name)
+  const log = dependencies.log.child({ plugin: plugin.name })
+  const section = dependencies.metrics.section(plugin.name, log)
   const undo = new Set<() => void>([section.remove])
   /** Registers a cleanup for release. Returns a function that runs it early, at most once. */
   const track = (end: () => void): (() => void) => {
@@ -98,7 +99,7 @@ export async function leaseHost(
     privateDirs: dependencies.privateDirs ?? [dependencies.dataDir],
     siblings: () => siblingsOf(dependencies.dataDir, process.env),
     config,
-    log: dependencies.log.child({ plugin: plugin.name }),
+    log,
     runtime: network.runtime,
     surroundings: network.runtime,
     isBlocked: (peer) => network.isBlocked(peer),

@@ -139,7 +139,7 @@ export interface Nodes {
   /**
    * Adds a source of dynamic attributes, read on every query: `offer('aem', () => ({ FreeCores: 3 }))`. A static
    * attribute such as `Cores` replaces the measured value. `read` receives the attributes of earlier sources and
-   * overrides them. Returns a function that removes the source.
+   * overrides them. An `undefined` value is left out. Returns a function that removes the source.
    */
   offer(source: string, read: (earlier?: Attributes) => Readonly<Record<string, AttributeValue>>): () => void
 }

@@ -43,7 +43,7 @@ export class Offers {
     let all = NONE
     for (const source of this.#sources) {
       try {
-        const unchecked = { ...all, ...source.read(all) }
+        const unchecked = { ...all, ...withoutUndefined(source.read(all) ?? NONE) }
         if (!equalAttributes(unchecked, source.last)) source.last = checkAttributes(withUniqueNames(unchecked))
         all = source.last
       } catch (cause) {
@@ -52,6 +52,12 @@ export class Offers {
     }
     return all
   }
+}
+
+/** Leaves out the values that a plugin does not have yet. Copies only if there are any, because every query measures. */
+function withoutUndefined(offered: Attributes): Attributes {
+  if (Object.values(offered).every((value) => value !== undefined)) return offered
+  return Object.fromEntries(Object.entries(offered).filter(([, value]) => value !== undefined))
 }
 
 /**

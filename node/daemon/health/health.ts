@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { timeText } from '../../../lib/terminal/index.ts'
-import { isAway, lastSeenAtMs, type Discovery } from '../../../overlay/index.ts'
+import { asRoostError, isAway, lastSeenAtMs, type Discovery } from '../../../overlay/index.ts'
 import type { DoctorReply } from '../../api/index.ts'
 import type { IdentityGuard } from '../../identity/index.ts'
 import type { DaemonGroups, RestoredState } from '../../replica/index.ts'
@@ -173,9 +173,24 @@ async function checkPlugins({ plugins }: HealthDependencies): Promise<Check[]> {
   const own = await Promise.all(
     plugins
       .all()
-      .map(async ({ running }) => [...(running.checks?.() ?? []), ...((await running.gridChecks?.()) ?? [])]),
+      .flatMap(({ name, running }) => [
+        runPluginChecks(name, () => running.checks?.()),
+        runPluginChecks(name, () => running.gridChecks?.()),
+      ]),
   )
   return [...states, ...settings, ...own.flat()]
+}
+
+/** Returns a plugin's own checks, or a failed one that names the plugin if they throw. */
+async function runPluginChecks(
+  name: string,
+  run: () => readonly Check[] | Promise<readonly Check[]> | undefined,
+): Promise<Check[]> {
+  try {
+    return [...((await run()) ?? [])]
+  } catch (thrown) {
+    return [{ name: `plugin ${name} checks`, state: 'failed', detail: asRoostError(thrown).message }]
+  }
 }
 
 function checkSensors({ sensors }: HealthDependencies): Check[] {

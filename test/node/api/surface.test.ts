@@ -149,6 +149,21 @@ describe('the HTTP API', () => {
     expect(text).toMatch(/^roost_net_lost 5$/m)
   })
 
+  test('omits a gauge while it throws or has no number, and keeps the others', async () => {
+    const registry = new MetricsRegistry()
+    const { metrics } = registry.section('toy')
+    let read: () => unknown
+    metrics.gauge('free', 'Free toys', () => read() as number)
+    metrics.gauge('all', 'All toys', () => 7)
+    const samples = async (): Promise<unknown> => (await registry.render()).text.match(/^roost_toy_.*/gm)
+    for (const broken of [() => undefined, () => 'three', () => JSON.parse('')]) {
+      read = () => 3
+      expect(await samples()).toEqual(['roost_toy_free 3', 'roost_toy_all 7'])
+      read = broken
+      expect(await samples()).toEqual(['roost_toy_all 7'])
+    }
+  })
+
   test('serves metrics as Prometheus text', async () => {
     const response = await surface(new Request('http://roost/metrics'), local)
     expect(await response.text()).toMatch(/^# TYPE roost_process_cpu_seconds_total counter$/m)

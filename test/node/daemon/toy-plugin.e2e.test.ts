@@ -35,7 +35,8 @@ export const plugin = {
     } }
     host.nodes.offer('toy', () => ({ Toys: 7 }))
     const checks = () => [{ name: 'toys', state: 'warning', detail: 'one of 7 is broken' }]
-    return { services: { greeting: () => word }, routes: { app, describe: () => ({ paths: {}, schemas: {} }) }, checks, async stop() {} }
+    const gridChecks = () => { throw new Error('the shop is shut') }
+    return { gridChecks, services: { greeting: () => word }, routes: { app, describe: () => ({ paths: {}, schemas: {} }) }, checks, async stop() {} }
   },
 }
 `
@@ -82,6 +83,7 @@ test('a plugin package adds routes, attributes and a command, alongside a failed
   expect(status.plugins).toContainEqual(expect.objectContaining({ name: 'aem', state: 'running' }))
   const { stdout } = await withConfig('doctor')
   expect(stdout).toMatch(/warning +toys +one of 7 is broken/)
+  expect(stdout).toMatch(/failed +plugin toy checks +the shop is shut/)
   expect(stdout).toMatch(/ok +sensor Licences +Licences=12/)
 })
 

@@ -128,6 +128,16 @@ describe('node attributes', () => {
     expect(idsOf(await find())).toEqual([])
   })
 
+  test('a dynamic attribute may be named like a scope', async () => {
+    const grid = await settled({ count: 3 })
+    grid.simulation.act(0, () => void grid.up()[1]!.offer('toy', () => ({ Other: 1, Root: 2, 'parent.id': 3 })))
+    await grid.simulation.run(2_000)
+    for (const where of ['Other == 1', 'Root == 2', "'parent.id' == 3"]) {
+      const result = await grid.ask(() => grid.up()[0]!.find({ where, count: 3 }, FIND))
+      expect(idsOf(result), where).toEqual([grid.ids[1]])
+    }
+  })
+
   test("a plugin's static attribute overrides the measured value in the descriptor", async () => {
     const grid = await settled({ count: 8 })
     grid.simulation.act(0, () => void grid.up()[3]!.offer('toy', () => ({ Cores: 4_096, BatchSystem: 'slurm' })))
@@ -144,7 +154,7 @@ describe('node attributes', () => {
       throw new RoostError('INTERNAL', 'broken')
     })
     other.offer('odd', () => ({ 'no name': 1 }))
-    other.offer('good', () => ({ FreeCores: 2 }))
+    other.offer('good', () => ({ FreeCores: 2, NotYetKnown: undefined as never }))
     const result = await grid.ask(() => grid.up()[0]!.find({ where: 'FreeCores == 2', count: 2 }, FIND))
     expect(idsOf(result)).toEqual([grid.ids[1]])
     const failed = grid.events.flatMap((event) => (event.type === 'offer-failed' ? [event.source] : []))
