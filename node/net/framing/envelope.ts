@@ -10,7 +10,7 @@ import type { Plain } from '../../../overlay/index.ts'
 export interface Envelope {
   readonly channel: string
   readonly kind: Kind
-  /** Matches a reply to its request, per peer and direction. 0 for one-way messages. */
+  /** Matches a reply to its request, per peer and direction, also across connections. 0 for one-way messages. */
   readonly id: number
   readonly body: Uint8Array
 }

@@ -74,6 +74,8 @@ interface Peer {
   /** When each unsupported protocol was last reported to the peer. */
   readonly refusedMs: Map<string, number>
   answersOpenCount: number
+  /** The newest unanswered request with each id. Earlier releases number their calls from 1 after each reconnection. */
+  readonly requests: Map<number, Envelope>
 }
 
 export class Driver {
@@ -90,6 +92,8 @@ export class Driver {
   readonly #callBytes = new Map<string, number>()
   readonly #openCallCounts = new Map<string, number>()
   readonly #cancelledCallCounts = new Map<string, number>()
+  /** It starts at random, so that a peer's late reply to this node's previous process matches no call. */
+  #nextCallId = 1 + Math.floor(Math.random() * 2 ** 31)
   #isStopped = false
 
   constructor(dependencies: DriverDependencies) {
@@ -321,6 +325,7 @@ export class Driver {
       peerName,
       self: runtime.self,
       counters,
+      nextCallId: () => this.#nextCallId++,
       open: () => open(id),
       isHandshaking: () => this.#dependencies.isHandshaking(id),
       onFrame: (frame) => this.#take(id, peer, frame),
@@ -331,7 +336,7 @@ export class Driver {
       },
       onIdle: () => this.#forgetIfIdle(id, peer),
     })
-    const peer: Peer = { link, refusedMs: new Map(), answersOpenCount: 0 }
+    const peer: Peer = { link, refusedMs: new Map(), answersOpenCount: 0, requests: new Map() }
     this.#peers.set(id, peer)
     return peer
   }
@@ -379,8 +384,8 @@ export class Driver {
     link.answer(encodeEnvelope({ channel, kind: 'error', id: MESSAGE_REFUSED_ID, body }))
   }
 
-  async #takeRequest(from: PeerId, peer: Peer, { channel, id, body }: Envelope): Promise<void> {
-    const { counters, log } = this.#dependencies
+  async #takeRequest(from: PeerId, peer: Peer, request: Envelope): Promise<void> {
+    const [{ counters, log }, { channel, id, body }] = [this.#dependencies, request]
     if (peer.answersOpenCount >= ANSWERS_OPEN_MAX) {
       counters.add('grid_busy_answers')
       this.#penalize(from, 'grid', 'busy')
@@ -389,6 +394,7 @@ export class Driver {
       return
     }
     peer.answersOpenCount++
+    peer.requests.set(id, request)
     let answer: Pick<Envelope, 'kind' | 'body'>
     try {
       answer = { kind: 'reply', body: await this.#answered(from, channel, body) }
@@ -404,7 +410,9 @@ export class Driver {
       answer = { kind: 'error', body: encodeError(asRoostError(thrown)) }
     }
     peer.answersOpenCount--
-    if (!peer.link.answer(encodeEnvelope({ channel, id, ...answer }))) {
+    const isAwaited = peer.requests.get(id) === request
+    if (isAwaited) peer.requests.delete(id)
+    if (isAwaited && !peer.link.answer(encodeEnvelope({ channel, id, ...answer }))) {
       counters.add('grid_dropped_answers')
       if (peer.link.waitingBytes > 0) this.#penalize(from, 'grid', 'unread')
     }

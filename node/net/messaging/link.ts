@@ -36,6 +36,8 @@ export interface LinkDependencies {
   readonly peerName: (peer: PeerId) => string
   readonly self: PeerId
   readonly counters: Counters
+  /** Returns a positive id that no earlier link has used, because the peer may still reply to that link's calls. */
+  readonly nextCallId: () => number
   /** Opens a stream to the peer on an admitted connection. Rejects with a `RoostError`. */
   readonly open: () => Promise<{ stream: Stream; connection: Connection }>
   /** Returns whether the peer has just responded to a dial. */
@@ -78,7 +80,6 @@ export class Link {
   #waiting: { readonly frame: Uint8Array; readonly call: number | undefined }[] = []
   #waitingBytes = 0
   #isOpening = false
-  #nextId = 1
   #isHeld = false
   #usedMs = performance.now()
 
@@ -140,7 +141,7 @@ export class Link {
     { timeoutMs, signal, excludesHandshake }: CallOptions,
   ): Promise<Uint8Array> {
     if (this.#calls.size >= CALLS_OPEN_MAX) return Promise.reject(this.#busy())
-    const id = this.#nextId++
+    const id = this.#dependencies.nextCallId()
     const frame = makeFrame(id)
     return new Promise((resolve, reject) => {
       const settle: OpenCall['settle'] = (outcome) => {

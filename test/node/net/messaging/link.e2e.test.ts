@@ -84,6 +84,51 @@ describe('the stream to a peer', () => {
     expect(await env.call(right!.network.self, { text: 'after' }, PATIENT)).toEqual({ text: 'after' })
   })
 
+  test.each(['reconnects', 'restarts'])('gives no call the late reply to another after the caller %s', async (how) => {
+    const [first, right] = await grid.addConnected(2)
+    const [asked, held] = [[] as string[], Promise.withResolvers<void>()]
+    right!.network.serve(questionWire, {
+      answer: async (_, { text }) => (asked.push(text), await held.promise, { text }),
+    })
+    let env = first!.network.serve(questionWire, echo)
+    const callAll = (word: string) =>
+      Promise.all(
+        Array.from({ length: 20 }, () => env.call(right!.network.self, { text: word }, PATIENT).catch(() => 'lost')),
+      )
+    const lost = callAll('old')
+    await until('the first calls have arrived', () => asked.length === 20)
+    if (how === 'restarts') await first!.network.stop()
+    else first!.network.disconnect(right!.network.self, 'test')
+    expect(new Set(await lost)).toEqual(new Set(['lost']))
+    await until('it broke', () => right!.network.connected().length === 0)
+    if (how === 'restarts') {
+      const { network } = await grid.add({ key: first!.key })
+      network.know(right!.network.self, right!.network.addresses())
+      env = network.serve(questionWire, echo)
+    }
+    const replies = callAll('new')
+    await until('the second calls have arrived', () => asked.length === 40)
+    held.resolve()
+    expect(await replies).toEqual(Array.from({ length: 20 }, () => ({ text: 'new' })))
+  })
+
+  test('drops a late reply if a caller of an earlier release uses its id again', async () => {
+    const host = await grid.add()
+    const [asked, held] = [[] as string[], Promise.withResolvers<void>()]
+    host.network.serve(questionWire, {
+      answer: async (_, { text }) => (asked.push(text), await held.promise, { text }),
+    })
+    const { stream } = await rogue(host)
+    let received = ''
+    stream.addEventListener('message', ({ data }) => (received += Buffer.from(data.subarray()).toString('latin1')))
+    for (const text of ['old-text', 'new-text'])
+      stream.send(frame(encodeEnvelope({ channel: questionWire.id, kind: 'request', id: 1, body: encode({ text }) })))
+    await until('both have arrived', () => asked.length === 2)
+    held.resolve()
+    await until('the reply has arrived', () => received.includes('new-text'))
+    expect(received).not.toContain('old-text')
+  })
+
   test('uses the latest addresses after the peer restarts on another port', async () => {
     const [left, right] = await grid.addConnected(2)
     const env = left!.network.serve(questionWire, echo)
