@@ -75,8 +75,10 @@ export class GroupDissolution {
     const { env } = this.#host
     if (peers.includes(env.self) && this.#has(name, id)) return true
     const request = { type: 'read', group: name, query: id, isTombstone: true } as const
-    const confirm = async (peer: PeerId): Promise<boolean> =>
-      (await env.call(peer, request, { timeoutMs: CALL_MS })).type === 'done' || Promise.reject(new Error('unknown'))
+    const confirm = async (peer: PeerId): Promise<boolean> => {
+      const reply = await env.call(peer, request, { timeoutMs: CALL_MS })
+      return (reply.type === 'done' && reply.result === true) || Promise.reject(new Error('unknown'))
+    }
     return Promise.any(peers.filter((peer) => peer !== env.self).map(confirm)).catch(() => false)
   }
 
