@@ -38,10 +38,15 @@ test.skipIf(mountProblem())('works without a quorum, and merges when it is back'
   await using early = await open(join(mounted, 'early'), 'w+')
   await early.write('1')
   await early.sync()
+  await using rewritten = await open(join(mounted, 'rewritten'), 'w')
+  await using appended = await open(join(mounted, 'appended'), 'a')
+  for (const file of [rewritten, appended]) await file.write('1').then(() => file.sync())
 
   // n2 misses this change.
   await laptop.kill(members[1]!.daemon)
   expect(await put(voter, 'online', 'home:/both.txt')).toMatchObject({ status: 0 })
+  expect(await put(voter, 'online', 'home:/rewritten')).toMatchObject({ status: 0 })
+  expect(await voter.run('fs', 'put', '--append', local, 'home:/appended')).toMatchObject({ status: 0 })
   await voter.kill(members[0]!.daemon)
   let daemon = await laptop.up()
 
@@ -53,7 +58,8 @@ test.skipIf(mountProblem())('works without a quorum, and merges when it is back'
   await promisify(execFile)('mkdir', [join(mounted, 'new')])
   await using inside = await open(join(mounted, 'new'))
   await using late = await open(join(mounted, 'new/late'), 'w+')
-  for (const file of [early, late]) await file.write('2').then(() => file.sync())
+  const files = [early, late, rewritten, appended]
+  for (const file of files) await file.write('2').then(() => file.sync())
 
   await laptop.kill(daemon)
   daemon = await laptop.up()
@@ -67,15 +73,18 @@ test.skipIf(mountProblem())('works without a quorum, and merges when it is back'
 
   await voter.up()
   await until('the branch has merged', async () => !(await laptop.ask('/xfs/offline')).volumes[0].sinceMs)
-  for (const file of [early, late]) await file.write('3').then(() => file.sync())
+  for (const file of files) await file.write('3').then(() => file.sync())
   // A descriptor holds a directory as a working directory does.
   await writeFile(`/proc/self/fd/${inside.fd}/after`, '4')
   expect(await readdir(`/proc/self/fd/${inside.fd}`)).toEqual(['after', 'late'])
   expect(await readFile(join(mounted, 'both.txt'), 'utf8')).toBe('online')
   await voter.json('fs', 'get', '-r', 'home:/', join(voter.userDir, 'got'))
-  const contents = ['both.conflict-n2.txt', 'empty', 'early', 'new/late', 'new/after'].map((name) =>
-    readFileSync(join(voter.userDir, 'got', name), 'utf8'),
-  )
+  const got = (name: string): string => readFileSync(join(voter.userDir, 'got', name), 'utf8')
+  const contents = ['both.conflict-n2.txt', 'empty', 'early', 'new/late', 'new/after'].map(got)
   expect(contents).toEqual(['offline', '', '123', '23', '4'])
+  for (const [name, theirs] of Object.entries({ rewritten: 'online', appended: '1online' })) {
+    expect([got(name), got(`${name}.conflict-n2`)]).toEqual([theirs, '123'])
+    expect(await readFile(join(mounted, name), 'utf8')).toBe(theirs)
+  }
   expect((await laptop.run('doctor')).stdout).toContain('/both.conflict-n2.txt')
 })

@@ -16,6 +16,8 @@ export interface Branch {
   changedPaths(): Iterable<string>
   /** Describes any path, changed or not. */
   at(path: string): Change
+  /** Is told when an entry goes to a live path other than its own name in its directory. */
+  onRedirected?(path: string, livePath: string): void
 }
 
 /** The trees that a branch compares. A merge moves entries in both (moves.ts), so they serve for only one. */

@@ -76,7 +76,9 @@ export class Directories {
         if (path === '/')
           throw posixError('EACCES', path, "the volume's root is open to members from whom it was closed")
       } else if (!live || (isUnchanged(base, live) && !isLast)) return this.#create(parent, livePath, live, now)
-      return this.#makeCopy(parent, name, now)
+      const copy = await this.#makeCopy(parent, name, now)
+      this.#branch.onRedirected?.(path, copy.path)
+      return copy
     })
   }
 

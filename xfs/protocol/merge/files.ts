@@ -149,6 +149,7 @@ export class Files {
         }
         await this.#live.commit(directory, steps)
       } else if ((await this.#differing(copies)).length > 0) continue
+      for (const { suffix } of set.members) this.#branch.onRedirected?.(set.path + suffix, savedAs + suffix)
       return this.#tally.conflict(below(directory.path, name), savedAs)
     }
   }

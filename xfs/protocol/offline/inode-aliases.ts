@@ -1,5 +1,6 @@
 import type { CatalogCommand, CatalogQuery, CatalogReply, MountChange, MountPlace, Stat } from '../catalog/index.ts'
 import { ALIASES_COUNT_MAX, type Alias, type Identity } from './branch-storage.ts'
+import { isBranchInode } from './offline-branch.ts'
 
 /**
  * Makes a branch's serial numbers negative for mounts. A mount trusts its cache while the highest number that it has
@@ -7,9 +8,16 @@ import { ALIASES_COUNT_MAX, type Alias, type Identity } from './branch-storage.t
  */
 const SERIAL_OFFSET = Number.MAX_SAFE_INTEGER
 
+/** What has become of a file in a branch. Without `actual`, no live file has its contents, and its handles are stale. */
+export interface Successor {
+  readonly shown: Identity
+  readonly actual?: Identity
+}
+
 /**
  * A merge gives files new inode and version numbers, while the kernel still holds the old ones for open files and
  * working directories. Mounts on this node therefore go on seeing the old numbers, and this class translates them.
+ * If an old number follows a file into its conflict copy, the live file that has this number is shown under another.
  */
 export class InodeAliases {
   readonly #byShown = new Map<number, Alias>()
@@ -27,10 +35,19 @@ export class InodeAliases {
     return [...this.#byShown.values()]
   }
 
-  /** Returns the aliases after a merge. In `moves`, `shown` is a file in the branch, which may have an alias itself. */
-  after(moves: readonly Alias[]): InodeAliases {
-    const added = moves.map(({ shown, actual }) => ({ shown: this.#shownIdentity(shown), actual }))
-    return new InodeAliases([...this.all, ...added])
+  /**
+   * Returns the aliases after a merge. In `moves`, `shown` is a file in the branch, which may have an alias itself.
+   * No file has a number from `unusedInode` on.
+   */
+  after(moves: readonly Successor[], unusedInode: number): InodeAliases {
+    const unused = (): Identity => ({ inode: unusedInode++, version: 0 })
+    const added = moves.map(({ shown, actual }) => ({ shown: this.#shownIdentity(shown), actual: actual ?? unused() }))
+    const next = new InodeAliases([...this.all, ...added])
+    // Two live files must never be shown as one.
+    for (const { inode } of next.all.map(({ shown }) => shown))
+      if (!isBranchInode(inode) && next.#byShown.has(inode) && !next.#byActual.has(inode))
+        next.#add({ shown: unused(), actual: { inode, version: 0 } })
+    return next
   }
 
   toCatalog<Request extends CatalogCommand | CatalogQuery>(request: Request): Request {
@@ -80,9 +97,14 @@ export class InodeAliases {
   #add(alias: Alias): void {
     this.#delete(this.#byShown.get(alias.shown.inode))
     this.#delete(this.#byActual.get(alias.actual.inode))
-    if (this.#byShown.size >= ALIASES_COUNT_MAX) this.#delete(this.#byShown.values().next().value)
+    if (this.#byShown.size >= ALIASES_COUNT_MAX) this.#evict(this.#byShown.values().next().value)
     this.#byShown.set(alias.shown.inode, alias)
     this.#byActual.set(alias.actual.inode, alias)
+  }
+
+  /** Gives a live file its own number back, and so takes that from any file that is shown under it. */
+  #evict(alias: Alias | undefined): void {
+    for (; alias; alias = this.#byShown.get(alias.actual.inode)) this.#delete(alias)
   }
 
   #delete(alias: Alias | undefined): void {

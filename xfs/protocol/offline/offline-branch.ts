@@ -45,6 +45,10 @@ const CAPABILITIES_COUNT_MAX = 256
 
 export type BranchHost = Pick<DataHost, 'runtime' | 'trust' | 'policy'>
 
+export function isBranchInode(inode: number): boolean {
+  return inode >= INODES.first
+}
+
 export function isBranchSerial(serial: number): boolean {
   return serial >= SERIALS.first
 }

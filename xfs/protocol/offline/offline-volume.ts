@@ -296,14 +296,14 @@ export class OfflineVolume {
     host.log.info({ volume: this.name, ...counts }, 'this volume has a quorum again; merged the offline changes')
   }
 
-  #stateAfter(id: VolumeId, { moves, conflicts }: Reintegration, { isMounted }: OfflineBranch): MergedState {
+  #stateAfter(id: VolumeId, { moves, conflicts }: Reintegration, { isMounted, tip }: OfflineBranch): MergedState {
     const atMs = Math.floor(this.#dependencies.host.runtime.wallMs)
     const isSame = id === this.mergedId
     const aliases = isSame ? this.#aliases : new InodeAliases()
     const all = [...(isSame ? this.conflicts : []), ...conflicts.map((one) => ({ ...one, atMs }))]
     const latest = new Map(all.map((one) => [one.savedAs ?? one.path, one]))
     return {
-      aliases: aliases.after(isMounted ? moves : []).all,
+      aliases: aliases.after(isMounted ? moves : [], tip.volume!.nextInode).all,
       conflicts: [...latest.values()].slice(-CONFLICTS_COUNT_MAX),
     }
   }

@@ -1,6 +1,6 @@
 import { fromString } from 'uint8arrays/from-string'
 import { asRoostError, Abort, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { FILE_TYPE, type Catalog, type Entry, type MountPlace, type Stat } from '../catalog/index.ts'
+import { below, FILE_TYPE, type Catalog, type Entry, type MountPlace, type Stat } from '../catalog/index.ts'
 import {
   nodeName,
   VolumeSession,
@@ -24,7 +24,8 @@ import {
 } from '../merge/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { Alias, BranchStorage, Conflict, Identity, RefusedPart } from './branch-storage.ts'
-import type { OfflineBranch } from './offline-branch.ts'
+import type { Successor } from './inode-aliases.ts'
+import { isBranchInode, isBranchSerial, type OfflineBranch } from './offline-branch.ts'
 import { mayCopy, withReadRights } from './read-rights.ts'
 
 /** A path that is refused for one of these reasons is tried again later, and the branch stays. */
@@ -47,6 +48,8 @@ interface Pass {
   readonly changesCount: number
   readonly branch: Branch
   readonly report: MergeReport
+  /** The live paths of the entries that have not kept their names. */
+  readonly redirects: ReadonlyMap<string, string>
   isTraced: boolean
 }
 
@@ -64,7 +67,7 @@ export class Reintegration {
   /** The same by the branch's inodes, for files that are renamed later. */
   readonly #byShown = new Map<number, Alias>()
   /** The live files that mounts may take for the branch's inodes. */
-  readonly #byInode = new Map<number, Alias>()
+  readonly #byInode = new Map<number, Successor>()
   #last: Pass | undefined
 
   constructor(dependencies: ReintegrationDependencies, source: OfflineBranch, volume: () => Volume) {
@@ -73,7 +76,7 @@ export class Reintegration {
     this.#volume = volume
   }
 
-  get moves(): Alias[] {
+  get moves(): Successor[] {
     return [...this.#byInode.values()]
   }
 
@@ -99,10 +102,12 @@ export class Reintegration {
       liveInode: (inode) => this.#byShown.get(inode)?.actual.inode ?? inode,
       earlierNames: (inode) => this.#source.history.namesGivenAfter(this.#last?.changesCount ?? 0, inode),
     }
+    const redirects = new Map<string, string>()
+    const onRedirected = (path: string, livePath: string): void => void redirects.set(path, livePath)
     const report = isRemoved
       ? refuseAll(branch, new RoostError('VOLUME_NOT_FOUND', `volume ${name} was removed`))
       : await mergeBranch(
-          { ...this.#withHistory(branch, states, writer), trees },
+          { ...this.#withHistory(branch, states, writer), trees, onRedirected },
           {
             volume,
             reader,
@@ -117,7 +122,7 @@ export class Reintegration {
     if (passing) throw new RoostError(passing.code, passing.reason)
     await this.#recover(branch, report.refused)
     this.conflicts.push(...conflictsIn(report))
-    this.#last = { tip, changesCount, branch, report, isTraced: isRemoved }
+    this.#last = { tip, changesCount, branch, report, redirects, isTraced: isRemoved }
     if (this.#source.isMounted) await this.#trace(volume)
   }
 
@@ -185,23 +190,31 @@ export class Reintegration {
   async #trace(volume: VolumeSession): Promise<void> {
     const pass = this.#last
     if (!pass || pass.isTraced) return
-    const { tip, branch, report } = pass
-    const copies = new Map(report.conflicts.map(({ path, savedAs }) => [path, savedAs]))
+    const { tip, branch, report, redirects } = pass
     const refused = new Set(report.refused.map(({ path }) => path))
     for (const path of branch.changedPaths()) {
       this.#byPath.delete(path)
       const { now } = branch.at(path)
-      const live = now && !refused.has(path) && (await this.#stat(volume, { path: copies.get(path) ?? path }))
-      if (!live || !isSameFile(now, live)) continue
+      if (!now) continue
       const { inode } = tip.tree.findExisting({ path }, tip.volume?.owner ?? 0, { isLink: true })
-      const move = { shown: identityOf({ ...tip.tree.inode(inode), inode }), actual: identityOf(live) }
-      if (!copies.has(path)) {
+      const shown = identityOf({ ...tip.tree.inode(inode), inode })
+      // Whatever has this file's number in the grid is another version, into which its handles must not write.
+      const isSetAside =
+        isBranchSerial(now.version) && now.linksCount === 1 && (refused.has(path) || redirects.has(path))
+      const live = !refused.has(path) && (await this.#stat(volume, { path: livePathOf(path, redirects) }))
+      if (!live || !isSameFile(now, live)) {
+        if (isSetAside) this.#byInode.set(inode, { shown })
+        continue
+      }
+      const move = { shown, actual: identityOf(live) }
+      if (!redirects.has(path)) {
         this.#byPath.set(path, move)
         this.#byShown.set(inode, move)
       }
-      // Two live files must never be shown as one.
-      const isOwnNumber = inode === live.inode || inode >= this.#source.header.firstInode
-      if (isOwnNumber || !(await this.#stat(volume, { at: inode, path: '' }))) this.#byInode.set(inode, move)
+      // Handles stay with an original that has the same contents under another name.
+      const mayRemain = !isSetAside && inode !== live.inode && !isBranchInode(inode)
+      const original = mayRemain && (await this.#stat(volume, { at: inode, path: '' }))
+      if (!original || !isSameFile(now, original)) this.#byInode.set(inode, move)
     }
     pass.isTraced = true
   }
@@ -252,6 +265,12 @@ function refuseAll(branch: Branch, { code, message: reason }: RoostError): Merge
     undoneRemovals: [],
     refused: Array.from(branch.changedPaths(), (path) => ({ path, code, reason })),
   }
+}
+
+function livePathOf(path: string, redirects: Pass['redirects']): string {
+  if (path === '/') return path
+  const [directory, name] = splitPath(path)
+  return redirects.get(path) ?? below(livePathOf(directory, redirects), name)
 }
 
 /** A merge keeps a file's time, so any later write shows. */

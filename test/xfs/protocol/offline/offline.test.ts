@@ -151,8 +151,8 @@ describe('a file becomes a recovered file', () => {
 })
 
 describe('a mount', () => {
-  function mountOn(offline: OfflineGrid, number: number, volume: string) {
-    const sender = { volume, mount: 1 }
+  function mountOn(offline: OfflineGrid, number: number, volume: string, mount = 1) {
+    const sender = { volume, mount }
     return {
       send: (sequence: number, ...changes: MountChange[]) =>
         offline.at(number).volume.execute('mount-outcomes', { type: 'mount-batch', ...sender, sequence, changes }),
@@ -189,6 +189,67 @@ describe('a mount', () => {
       { inode: file, sizeBytes: 3 },
     ])
     expect(await offline.run(() => read(offline.at(2), '/new/f'))).toBe('\0\0\0')
+  })
+
+  /** Returns a mount on machine 1 that has `/d/f` open, and a function that lengthens the file through that handle. */
+  async function openOn(offline: OfflineGrid, mount = 1) {
+    const { send, stat } = mountOn(offline, 1, (await offline.run(() => offline.at(1).volume.info())).id, mount)
+    let held = (await offline.run(() => stat(ROOT, 'd/f')))!
+    let sequence = 0
+    const grow = async (): Promise<number | string> => {
+      const { inode: at, key, version: ifVersion, sizeBytes } = held
+      const empty = { pieces: [], stores: [], extents: [], untilMs: Number.MAX_SAFE_INTEGER, metadata: {} }
+      const sizes = { keptBytes: sizeBytes, sizeBytes: sizeBytes + 1 }
+      const place = { at, path: '', ...(key !== undefined && { key }) }
+      const change = { type: 'amend', place, atMs: ++sequence, ifVersion, ...sizes, ...empty } as const
+      const { outcomes, stats } = await offline.run(() => send(sequence, change))
+      held = stats[0] ?? held
+      return outcomes[0]!
+    }
+    return { stat, grow, inode: held.inode }
+  }
+
+  test.for([
+    ['its own', 1],
+    ["another member's", 2],
+  ] as const)('follows its version of %s open file into each conflict copy', async ([, owner]) => {
+    const offline = await OfflineGrid.start(1)
+    await offline.run(() => write(offline.at(owner), '/d/f', 'old'))
+    const copies: Record<string, string> = {}
+    for (const [mount, before, theirs] of [
+      [1, 'old', 'first'],
+      [2, 'first', 'second one'],
+    ] as const) {
+      const { stat, grow, inode } = await openOn(offline, mount)
+      await offline.isolate(1)
+      await grow()
+      await offline.simulation.run(15_000)
+      await offline.run(() => write(offline.at(0), '/d/f', theirs))
+      await offline.heal()
+      await offline.reboot(1)
+      await offline.simulation.run(15_000)
+      expect(await grow()).toEqual(expect.any(Number))
+      const { savedAs = '' } = offline.at(1).offline.report()[0]!.conflicts.at(-1)!
+      copies[savedAs.slice('/d/'.length)] = `${before}\0\0`
+      expect(await offline.run(() => readAll(offline.at(0)))).toEqual({ ...copies, f: theirs })
+      expect(await offline.run(() => stat(ROOT, savedAs))).toMatchObject({ inode })
+      expect((await offline.run(() => stat(ROOT, 'd/f')))!.inode).not.toBe(inode)
+    }
+  })
+
+  test('cannot write on into the live file once its own version has been refused', async () => {
+    const offline = await OfflineGrid.start(1, { quotaBytes: 8 })
+    await offline.run(() => write(offline.at(1), '/d/f', 'old'))
+    const { stat, grow, inode } = await openOn(offline)
+    await offline.isolate(1)
+    await grow()
+    await offline.simulation.run(15_000)
+    await offline.run(() => write(offline.at(0), '/d/f', 'theirs'))
+    await offline.heal()
+    expect(recoveredOf(offline, 1)).toEqual(['old\0'])
+    await expect(offline.run(() => stat(inode))).rejects.toMatchObject({ code: 'ESTALE' })
+    const live = await offline.run(() => stat(ROOT, 'd/f'))
+    expect(await offline.run(() => stat(live!.inode))).toMatchObject({ sizeBytes: 6 })
   })
 
   test('loses no batch that only its own replica had logged when the quorum was lost', async () => {
