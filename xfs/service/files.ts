@@ -339,7 +339,7 @@ async function completed(volume: VolumeSession, command: Command): Promise<Comma
 }
 
 /** Converts a catalog entry to its API form. */
-export function toFileEntry({ attributes = {}, ...entry }: Entry): FileEntry {
+export function toFileEntry({ attributes = {}, contentsMs: _contentsMs, ...entry }: Entry): FileEntry {
   const texts = Object.entries(attributes).map(([name, bytes]) => [name, Buffer.from(bytes).toString()] as const)
   return texts.length === 0 ? entry : { ...entry, attributes: Object.fromEntries(texts) }
 }

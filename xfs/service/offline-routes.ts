@@ -91,7 +91,8 @@ function checksOf({ volume, sinceMs, unmergedCount, problem, conflicts, damaged 
 
 function conflictText({ path, savedAs, removed }: OfflineReport['conflicts'][number]): string {
   if (!removed) return `this machine's version of ${path} is ${savedAs}`
-  if (removed === 'elsewhere') return `another machine removed ${path}, but it is back because this machine changed it`
+  if (removed === 'elsewhere')
+    return `another machine moved or removed ${path}, but it is back because this machine changed it`
   const copy = savedAs === undefined ? '' : `; this machine's last version is ${savedAs}`
   return `this machine removed ${path}, but it stays because another machine changed it${copy}`
 }

@@ -354,6 +354,8 @@ const entry = shape.record({
   sizeBytes: number,
   modifiedMs: number,
   changedMs: number,
+  /** See `Inode`. It shows a merge that a directory has been renamed. */
+  contentsMs: shape.optional(number),
   version: number,
   target: shape.optional(text),
   attributes: shape.optional(attributes),

@@ -8,7 +8,7 @@ import { exposes, hasSameAccess, metadataChanges } from './metadata.ts'
 const CACHED_COUNT_MAX = 4_096
 const TOP: LiveDirectory = { path: '/', inode: ROOT }
 
-/** Merges directories, and finds the live directory into which the contents of each go. */
+/** Merges directories, and finds the live directory into which the contents of each go, even if it has been renamed. */
 export class Directories {
   readonly #branch: Branch
   readonly #live: LiveVolume
@@ -22,15 +22,19 @@ export class Directories {
     this.#tally = tally
   }
 
-  /** Returns the live directory with this path, unless it is missing or the path leads through a link. */
+  /** Returns the live counterpart of a directory, unless it is missing or the path leads through a link. */
   async find(path: string): Promise<LiveDirectory | undefined> {
     const known = path === '/' ? TOP : this.#found.get(path)
     if (known) return known
-    const live = (await this.find(splitPath(path)[0])) && (await this.#live.look(path))
-    if (live?.type !== 'directory') return undefined
-    const found = { path, inode: live.inode }
-    this.#found.set(path, found)
+    const found = (await this.#findRenamed(path, (above) => this.find(above))) ?? (await this.#findByName(path))
+    if (found) this.#found.set(path, found)
     return found
+  }
+
+  /** Forgets the live paths, because the merge has moved a directory that may be on them. */
+  forget(): void {
+    this.#found.clear()
+    this.#made.clear()
   }
 
   /** Returns the live directory for the contents of a branch's directory. Creates it, or a conflict copy, if necessary. */
@@ -43,18 +47,22 @@ export class Directories {
   /** Merges a directory that the branch has created or changed. */
   async merge(path: string): Promise<void> {
     if (this.#branch.at(path).base?.type !== 'directory' && path !== '/') return void (await this.make(path))
-    const parent = await this.find(splitPath(path)[0])
-    if (parent) await withRetries(() => this.#lookAndUpdate(path, parent, path))
+    const [directory, name] = splitPath(path)
+    const parent = await this.find(directory)
+    if (parent) await withRetries(() => this.#lookAndUpdate(path, parent, below(parent.path, name)))
+    await withRetries(() => this.#updateMoved(path))
   }
 
   /** Removes a directory that the branch has removed, if it is empty and still the same one. */
   async remove(path: string): Promise<void> {
-    const parent = await this.find(splitPath(path)[0])
+    const [directory, name] = splitPath(path)
+    const parent = await this.find(directory)
     if (!parent) return
+    const livePath = below(parent.path, name)
     await withRetries(async () => {
-      const live = await this.#live.look(path)
+      const live = await this.#live.look(livePath)
       if (!isUnchanged(this.#branch.at(path).base, live)) return
-      await this.#live.commit(parent, [{ path, live, action: { type: 'remove' } }])
+      await this.#live.commit(parent, [{ path: livePath, live, action: { type: 'remove' } }])
       this.#tally.merged()
     }).catch((thrown: unknown) => {
       if (asRoostError(thrown).code !== 'ENOTEMPTY') throw thrown
@@ -63,6 +71,11 @@ export class Directories {
 
   async #make(path: string): Promise<LiveDirectory> {
     const [directory, name] = splitPath(path)
+    const renamed = await this.#findRenamed(path, (above) => this.make(above))
+    if (renamed && (await this.#mayFill(path))) {
+      this.#branch.onRedirected?.(path, renamed.path)
+      return renamed
+    }
     const parent = path === '/' ? TOP : await this.make(directory)
     const { base, now } = this.#branch.at(path)
     if (now?.type !== 'directory') throw posixError('ENOTDIR', path)
@@ -75,11 +88,26 @@ export class Directories {
         if (isOpenedOnPurpose || !(await this.#exposes(live, now))) return { path: livePath, inode: live.inode }
         if (path === '/')
           throw posixError('EACCES', path, "the volume's root is open to members from whom it was closed")
-      } else if (!live || (isUnchanged(base, live) && !isLast)) return this.#create(parent, livePath, live, now)
+      } else if (!live || (isUnchanged(base, live) && !isLast)) {
+        const made = await this.#create(parent, livePath, live, now)
+        // The original could not be followed, so there are now two.
+        if (base?.inode === now.inode && (await this.#live.lookFor(base)))
+          this.#tally.undone({ path: livePath, removedBy: 'live' })
+        return made
+      }
       const copy = await this.#makeCopy(parent, name, now)
       this.#branch.onRedirected?.(path, copy.path)
       return copy
     })
+  }
+
+  /** Updates a renamed directory, and reports whether it then hides its contents as well as the branch has asked. */
+  async #mayFill(path: string): Promise<boolean> {
+    const { base, now } = this.#branch.at(path)
+    if (!base || !now) return false
+    await withRetries(() => this.#updateMoved(path))
+    const live = await this.#live.lookFor(base)
+    return live !== undefined && (hasSameAccess(base, now) || !(await this.#exposes(live, now)))
   }
 
   async #makeCopy(parent: LiveDirectory, name: string, now: BranchEntry): Promise<LiveDirectory> {
@@ -121,4 +149,53 @@ export class Directories {
     this.#tally.merged()
     return this.#live.look(livePath)
   }
+
+  /** Brings over the metadata of a directory that the live side may have renamed. */
+  async #updateMoved(path: string): Promise<void> {
+    const { base, now } = this.#branch.at(path)
+    if (base && base.inode === now?.inode && (await this.#live.update(base, now))) this.#tally.merged()
+  }
+
+  /**
+   * Finds a directory that only the live side has renamed. It is not followed out of a directory that hides the branch's
+   * files. `resolve` returns the live counterpart of a directory above it.
+   */
+  async #findRenamed(
+    path: string,
+    resolve: (above: string) => Promise<LiveDirectory | undefined>,
+  ): Promise<LiveDirectory | undefined> {
+    const { base, now } = this.#branch.at(path)
+    if (path === '/' || base?.type !== 'directory' || now?.inode !== base.inode) return undefined
+    const live = await this.#live.lookFor(base)
+    // If the creation was never committed, the grid has given the number to another directory.
+    if (!live || live.contentsMs === base.contentsMs) return undefined
+    if ((await this.#findByName(path))?.inode === live.inode) return undefined
+    const ancestors = ancestorsOf(path).map((above) => ({ path: above, entry: this.#branch.at(above).now! }))
+    const names: string[] = []
+    for (let step = await this.#live.nameOf(live.inode); step; step = await this.#live.nameOf(step.directory)) {
+      const { directory, name } = step
+      names.unshift(name)
+      const leftCount = ancestors.findIndex(({ entry }) => entry.inode === directory)
+      if (leftCount < 0) continue
+      if (ancestors.slice(0, leftCount).some(({ entry }) => exposes(live, entry))) return undefined
+      const common = await resolve(ancestors[leftCount]!.path)
+      return common?.inode === directory ? { path: below(common.path, names.join('/')), inode: live.inode } : undefined
+    }
+    return undefined
+  }
+
+  async #findByName(path: string): Promise<LiveDirectory | undefined> {
+    const [directory, name] = splitPath(path)
+    const parent = await this.find(directory)
+    if (!parent) return undefined
+    const livePath = below(parent.path, name)
+    const live = await this.#live.look(livePath)
+    return live?.type === 'directory' ? { path: livePath, inode: live.inode } : undefined
+  }
+}
+
+/** Lists the directories above a path, nearest first. */
+function ancestorsOf(path: string): string[] {
+  const [directory] = splitPath(path)
+  return path === '/' ? [] : [directory, ...ancestorsOf(directory)]
 }

@@ -34,9 +34,10 @@ export class Files {
     const [path, name] = splitPath(set.path)
     const hasEdits = set.members.some(({ base, now }) => now && !isUnchanged(base, now))
     const directory = await (hasEdits ? this.#directories.make(path) : this.#directories.find(path))
-    if (!directory) return
+    if (!directory) return this.#updateMoved(set.members)
     await withRetries(async (isLast) => {
       const members = await this.#look(set, below(directory.path, name))
+      await this.#updateMoved(set.members.filter(({ base }, at) => base?.inode !== members[at]?.live?.inode))
       const isChanged = members.some(({ base, now }) => !isUnchanged(base, now))
       if (!isChanged) return this.#commit(directory, members, async (member) => updateOf(member))
       const differing = await this.#differing(members)
@@ -48,7 +49,7 @@ export class Files {
           await this.#commit(directory, members, async (member) =>
             differing.includes(member) ? this.#replacement(member) : updateOf(member),
           )
-          if (isDeleted) this.#noteRestored(set)
+          if (isDeleted) this.#noteRestored(set, below(directory.path, name))
           return
         } catch (thrown) {
           if (!hasEdits || isDeleted || differing.length === 0 || !IRREPLACEABLE.has(asRoostError(thrown).code))
@@ -65,9 +66,18 @@ export class Files {
     return isUnchanged(await this.#commonBase(branchPath, compared), live)
   }
 
+  /** Brings over the metadata of files that the live side may have renamed. */
+  async #updateMoved(members: readonly SetMember[]): Promise<void> {
+    for (const { base, now } of members) {
+      if (base?.type !== 'file' || !now || !isUnchanged(base, now)) continue
+      if (await withRetries(() => this.#live.update(base, now))) this.#tally.merged()
+    }
+  }
+
   /** Reports an edit that has brought back a file, unless the live removal may be the branch's own. */
-  #noteRestored({ path, members: [{ base, now }] }: FileSet): void {
-    if (base && now && !this.#branch.history?.wasRemoved(path)) this.#tally.undone({ path, removedBy: 'live' })
+  #noteRestored({ path, members: [{ base, now }] }: FileSet, livePath: string): void {
+    if (base && now && !this.#branch.history?.wasRemoved(path))
+      this.#tally.undone({ path: livePath, removedBy: 'live' })
   }
 
   /**

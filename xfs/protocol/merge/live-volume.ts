@@ -1,10 +1,17 @@
 import { equals } from 'uint8arrays/equals'
 import { asRoostError, RoostError, type AbortSignalLike } from '../../../overlay/index.ts'
-import { posixError, type Entry, type EntryAccess, type MergeAction, type Place } from '../catalog/index.ts'
+import {
+  posixError,
+  type Entry,
+  type EntryAccess,
+  type EntryName,
+  type MergeAction,
+  type Place,
+} from '../catalog/index.ts'
 import { abandon, type FileReader, type FileWriter, type VolumeSession } from '../data/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { BranchEntry } from './branch.ts'
-import { accessOf, privateAccess } from './metadata.ts'
+import { accessOf, hasSameMetadata, metadataChanges, privateAccess } from './metadata.ts'
 
 /** The volume to merge into. Files keep their owners only if the session's member owns the volume. */
 export interface MergeTarget {
@@ -47,6 +54,45 @@ export class LiveVolume {
   /** Like `look`, for a place whose directory may be gone or closed. */
   lookAt(place: Place): Promise<Entry | undefined> {
     return this.#look(place, ['ENOENT', 'ESTALE', 'ENOTDIR', 'ELOOP', 'EACCES'])
+  }
+
+  /** Returns the live entry with the inode of one in the base, whatever its name is now. */
+  async lookFor({ inode, type }: Entry): Promise<Entry | undefined> {
+    const live = await this.lookAt({ at: inode, path: '' })
+    return live?.type === type ? live : undefined
+  }
+
+  /** Returns the name of a directory, if the member may list its parent. */
+  async nameOf(directory: number): Promise<EntryName | undefined> {
+    const place = { at: directory, path: '..' }
+    const parent = await this.lookAt(place)
+    if (!parent) return undefined
+    for (let after = ''; ;) {
+      const page = await this.#target.volume
+        .query('entries', { type: 'list', place, after })
+        .catch((thrown: unknown) => {
+          if (asRoostError(thrown).code !== 'EACCES') throw thrown
+        })
+      const found = page?.entries.find(({ entry }) => entry.inode === directory)
+      if (found) return { directory: parent.inode, name: found.name }
+      if (!page || page.isWhole) return undefined
+      after = page.entries.at(-1)!.name
+    }
+  }
+
+  /** Gives an entry the metadata that only the branch has changed, whatever its name is now. Returns whether it did. */
+  async update(base: Entry, now: Entry): Promise<boolean> {
+    if (hasSameMetadata(base, now)) return false
+    const live = await this.lookFor(base)
+    const changes = live ? metadataChanges(base, now, live) : {}
+    if (!live || Object.keys(changes).length === 0) return false
+    const step = {
+      place: { at: live.inode, path: '' },
+      seen: seenOf(live),
+      action: { type: 'set', ...changes },
+    } as const
+    await this.#target.volume.execute('done', { type: 'merge', directory: live.inode, changes: [step] })
+    return true
   }
 
   async #look(place: Place, absent: readonly string[]): Promise<Entry | undefined> {
@@ -106,7 +152,7 @@ export class LiveVolume {
       place: { path },
       ...(from && { from }),
       action,
-      ...(live && { seen: { inode: live.inode, version: live.version, changedMs: live.changedMs } }),
+      ...(live && { seen: seenOf(live) }),
     }))
     await this.#target.volume.execute('done', { type: 'merge', directory: directory.inode, changes })
     for (const [entry, map] of this.#uploads)
@@ -134,6 +180,10 @@ export class LiveVolume {
       ? privateAccess({ ...access, owner })
       : { ...accessOf(access), owner, mode: access.mode & 0o1777 }
   }
+}
+
+function seenOf({ inode, version, changedMs }: Entry): Pick<Entry, 'inode' | 'version' | 'changedMs'> {
+  return { inode, version, changedMs }
 }
 
 async function* chunksOf({ contents, sizeBytes }: BranchEntry): AsyncGenerator<Uint8Array> {

@@ -125,6 +125,7 @@ export class Moves {
           { path: target, live: occupant, from: source.place, action: { type: move.type, inode } },
         ])
         tally.merged()
+        if (source.entry.type === 'directory') directories.forget()
       }
       if (number > 0) {
         tally.conflict(below(parent.path, move.to.name), target)
@@ -213,6 +214,7 @@ export class Moves {
     ]
     if ((await live.look(path))?.inode === inode) {
       await live.commit(parent, [{ path: aside, live: undefined, from: { path }, action: { type: 'move', inode } }])
+      this.#dependencies.directories.forget()
     }
     this.#aside.set(aside, path)
     base.detach(occupant.directory, occupant.name, 0)

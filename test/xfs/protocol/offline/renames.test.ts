@@ -15,8 +15,8 @@ async function move(user: User, ...renames: string[]): Promise<void> {
     await user.run({ type: 'rename', from: { path: `/d/${from}` }, to: { path: `/d/${to}` } })
 }
 
-/** Member 2 fills `/d`. Member 1 then works offline, while member 2 goes on. */
-async function diverge(away: Edit, live?: Edit) {
+/** Member 2 fills `/d`. Member 1 runs `before`, and then works offline while member 2 goes on. */
+async function diverge(away: Edit, live?: Edit, before?: Edit) {
   const offline = await OfflineGrid.start(1, { quotaBytes: 30 })
   const as = <Result>(number: number, act: (user: User) => Promise<Result>) =>
     offline.run(() => act(new User(offline.at(number))))
@@ -25,6 +25,7 @@ async function diverge(away: Edit, live?: Edit) {
     await user.put({ '/d/a/secret': 'a private text' }, 0o600)
     await user.run({ type: 'link', from: { path: '/d/a/open' }, to: { path: '/d/a/twin' } })
   })
+  if (before) await as(1, before)
   await offline.isolate(1)
   await as(1, away)
   await offline.simulation.run(15_000)
@@ -117,6 +118,75 @@ test("a rename keeps the other side's chmod and edit", async () => {
   )
   await offline.heal()
   expect(await as(0, describeTree)).toMatchObject({ '/d/c/open': { mode: 0o600 }, '/d/h': { sizeBytes: 4 } })
+})
+
+/** Changes `/d/a`, and a directory of member 1's own in it. */
+const CHANGES: Edit = async (user) => {
+  await chmod(user, '/d/a/own', 0o700)
+  await user.put({ '/d/a/open': 'edit', '/d/a/own/new': 'new' })
+  await user.remove('/d/a/own/gone', '/d/a/own/empty/')
+  await move(user, 'f a/own/f')
+}
+const OWN: Edit = (user) => user.put({ '/d/a/own/': '', '/d/a/own/empty/': '', '/d/a/own/gone': '' }, 0o666)
+
+test.for([
+  [['a e'], '/d/e', '/d/e/own'],
+  [['a b/e'], '/d/b/e', '/d/b/e/own'],
+  [['a t', 'b a', 't b'], '/d/b', '/d/b/own'],
+  [['a/own mine', 'a mine/a'], '/d/mine/a', '/d/mine'],
+] as const)(
+  "changes follow the other side's renames %j, wherever the merge is interrupted",
+  async ([renames, a, own]) => {
+    for (let count = 1, isInterrupted = true; isInterrupted; count++) {
+      const { offline, as } = await diverge(CHANGES, (user) => move(user, ...renames), OWN)
+      const expected = { ...(await as(0, (user) => user.tree('/d'))), [`${own}/new`]: 'new', [`${own}/f`]: 'f' }
+      for (const name of ['open', 'twin']) expected[`${a}/${name}`] = 'edit'
+      for (const path of ['/d/f', `${own}/gone`, `${own}/empty/`]) delete expected[path]
+      isInterrupted = false
+      afterCommit(offline, count, async () => {
+        isInterrupted = true
+        throw new Error('interrupted')
+      })
+      await offline.heal()
+      expect(await as(0, (user) => user.tree('/d')), `step ${count}`).toEqual(expected)
+      expect(await as(0, (user) => user.look(own))).toMatchObject({ mode: 0o700 })
+      expect([offline.at(1).offline.report(), offline.diskOf(1).recovered.size]).toEqual([[], 0])
+    }
+  },
+)
+
+test('a write during the merge follows a renamed directory into one that this side has renamed', async () => {
+  const { offline, as } = await diverge(
+    (user) => move(user, 'f a/f', 'b c').then(() => user.put({ '/d/a/new': 'one' })),
+    (user) => move(user, 'a b/e'),
+  )
+  afterCommit(offline, 1, () => new User(offline.at(1)).put({ '/d/a/new': 'two' }))
+  await offline.heal()
+  const tree = await as(0, (user) => user.tree('/d'))
+  expect(tree).toMatchObject({ '/d/c/e/f': 'f', '/d/c/e/new': 'two' })
+  expect([tree['/d/a/'], offline.at(1).offline.report()]).toEqual([undefined, []])
+})
+
+test('a chmod follows a file that the other side has renamed', async () => {
+  const { offline, as } = await diverge(
+    (user) => chmod(user, '/d/a/own/gone', 0o600),
+    (user) => move(user, 'a/own/gone b/there'),
+    OWN,
+  )
+  await offline.heal()
+  expect(await as(0, (user) => user.look('/d/b/there'))).toMatchObject({ mode: 0o600 })
+})
+
+test('a new file does not follow its directory out of one that hides it, and that is reported', async () => {
+  const { offline, as } = await diverge(
+    (user) => chmod(user, '/d/a/own', 0o700).then(() => user.put({ '/d/a/own/empty/new': 'new' })),
+    (user) => move(user, 'a/own/empty out'),
+    OWN,
+  )
+  await offline.heal()
+  const tree = await as(0, (user) => user.tree('/d'))
+  expect([tree['/d/a/own/empty/new'], tree['/d/out/new']]).toEqual(['new', undefined])
+  expect(offline.at(1).offline.report()).toMatchObject([{ conflicts: [{ path: '/d/a/own/empty' }] }])
 })
 
 test('a rename to a name that the other side has taken goes to a conflict name', async () => {
