@@ -54,6 +54,7 @@ describe('the forms', () => {
       set: { Zone: '1', rack: 7 },
       remove: ['old'],
     })
+    expect(labelChange({}, labelRows({ racks: ['a,b', 'c'] })).set).toEqual({ racks: ['a,b', 'c'] })
     expect(() => labelChange({}, labelRows({ a: 1, A: 2 }))).toThrow('twice')
     expect(() => labelChange({}, labelRows({ '': 1 }))).toThrow('needs a name')
   })

@@ -8,6 +8,8 @@ test.each([
   ['fast=true', 'fast', true],
   ['text="550"', 'text', '550'],
   ['racks=[a, b]', 'racks', ['a', 'b']],
+  ['racks=["a,b", c, " d, e" ,"f"]', 'racks', ['a,b', 'c', ' d, e', 'f']],
+  ['sizes=[,3", 5",]', 'sizes', ['', '3"', '5"', '']],
   ['none=[]', 'none', []],
   ['formula=a=b', 'formula', 'a=b'],
   ['empty=', 'empty', ''],

@@ -13,9 +13,13 @@ export interface LabelRow {
 
 export function labelRows(labels: Labels): LabelRow[] {
   return Object.entries(labels).map(([name, value]) => {
-    const text = Array.isArray(value) ? `[${value.join(', ')}]` : String(value)
+    const text = Array.isArray(value) ? `[${value.map(quoteItem).join(', ')}]` : String(value)
     return { name, text: typeof value === 'string' && labelValue({ name, text }) !== value ? `"${text}"` : text }
   })
+}
+
+function quoteItem(item: string): string {
+  return item.includes(',') ? `"${item}"` : item
 }
 
 /** Reads a value as `roost node label` does. */
