@@ -74,8 +74,10 @@ export function parseCondition(text: string): Condition {
     if (isOrdering(part) && childrenOf(part).some(isOrdering))
       throw invalid(`\`${formatExpression(part)}\` chains two comparisons`, "write 'Hour >= 8 && Hour < 18'")
     if (part.kind === 'call') requireKnown('function', part.name, [...functionNames()])
-    if (part.kind === 'literal' && typeof part.value === 'string')
-      requireKnown('day', part.value, Object.keys(DAY_NUMBERS))
+    if (part.kind !== 'literal' || typeof part.value !== 'string') continue
+    if (/^\s*[-+.]?\d|^(true|false)$/i.test(part.value))
+      throw invalid(`"${part.value}" is text`, "write numbers, true and false without quotes, as in 'Hour > 12'")
+    requireKnown('day', part.value, Object.keys(DAY_NUMBERS))
   }
   const faulty = parts.findLast((part) => isError(valueOf(part, EXAMPLE)))
   if (faulty) throw invalid(`\`${formatExpression(faulty)}\` cannot be evaluated`)

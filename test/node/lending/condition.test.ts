@@ -25,6 +25,8 @@ test.each([
   ['Load < 1', 'did you mean OwnerCpuLoad?'],
   ['GpuLoad < 1', 'did you mean OwnerGpuLoad?'],
   ['Weekday == "Satruday"', 'did you mean Saturday?'],
+  ['Hour > "12"', '"12" is text'],
+  ['Weekend == "true"', '"true" is text'],
   ['membr(Hour, {1})', 'did you mean member?'],
   ['true || Hour / 0 > 1', '`Hour / 0` cannot be evaluated'],
   ['8 <= Hour < 18', 'chains two comparisons'],
