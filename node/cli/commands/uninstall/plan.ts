@@ -77,7 +77,10 @@ export async function planRemoval(session: Session, flags: Flags): Promise<Remov
   // This is the compile cache of roost.ts.
   decide([join(env['TMPDIR'] || '/tmp', `roost-code-${process.getuid?.()}`)].filter(isMine), undefined)
 
-  const advice = PROGRAM_ADVICE[installation.kind]
+  const isForeign = process.getuid?.() !== 0 && !isMine(installation.home)
+  const advice =
+    PROGRAM_ADVICE[installation.kind] ??
+    (isForeign ? 'it belongs to another user, who can remove it with `roost uninstall`' : undefined)
   const isInHome = installation.home.startsWith(`${env['HOME']}/`) || installation.kind === 'deploy'
   if (advice) decide([installation.home], advice)
   else decide(services.filesOf(installation), isInHome && shared)
