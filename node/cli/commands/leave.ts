@@ -2,7 +2,7 @@ import { unitDurationFlagMs } from '../../../lib/terminal/index.ts'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { stopDaemon } from '../../client/index.ts'
 import { chosenDaemonIn, hasGrid } from '../../data/index.ts'
-import type { QuotaReport, RetirementReport } from '../../api/index.ts'
+import type { QuotaReport, RetirementReport, SharingReport } from '../../api/index.ts'
 import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
@@ -29,11 +29,14 @@ export async function leave(session: Session, _args: readonly string[], flags: F
   const daemon =
     dev === undefined && hasGrid(dataDir) ? await findOrStart(session, await session.settings(), {}) : undefined
   try {
-    if (flags['dryRun']) return preview(session, await get(session, PATH))
+    if (flags['dryRun']) {
+      const report = await get<RetirementReport>(session, PATH)
+      return preview(session, { ...report, warnings: [...report.warnings, ...(await describeGuests(session))] })
+    }
     if (flags['cancel']) return await cancel(session)
     const warnings = await (flags['force'] ? listLosses(session) : moveEverything(session, stallMs))
     await leaveAccount(session)
-    await depart(session, warnings)
+    await depart(session, [...warnings, ...(await describeGuests(session))])
   } finally {
     if (daemon && !daemon.wasRunning && hasGrid(dataDir)) await stopDaemon(session.fetch, '/shutdown').catch(() => {})
   }
@@ -77,6 +80,14 @@ async function listLosses(session: Session): Promise<readonly string[]> {
   const stopped =
     runningCount > 0 ? [`stopped units: ${runningCount}; jobs that may not be restarted are cancelled`] : []
   return [...obstacles, ...moving.map((text) => `not moved: ${text}`), ...stopped, ...warnings]
+}
+
+async function describeGuests(session: Session): Promise<string[]> {
+  // An older daemon has neither this route nor guests.
+  const sharing = await get<SharingReport>(session, '/node/guests').catch(() => undefined)
+  return sharing?.isShared
+    ? ['this daemon is shared: any guests lose their access to the grid, until they log in through another daemon']
+    : []
 }
 
 async function depart(session: Session, warnings: readonly string[]): Promise<void> {

@@ -62,8 +62,10 @@ export async function waitUntilMoved(session: Session, path: string, stallMs: nu
 
 export function preview(session: Session, report: RetirementReport): void {
   const { output } = session
-  const { node, state, obstacles, warnings } = report
-  output.document(report)
+  const { node, state, obstacles, moving } = report
+  const unchecked = moving.length > 0 ? ['whether other machines have room for its data was not checked'] : []
+  const warnings = [...report.warnings, ...unchecked]
+  output.document({ ...report, warnings })
   output.line(
     `${node.name} ${state === 'removed' ? 'has been' : obstacles.length > 0 ? 'cannot be' : 'can be'} removed`,
   )

@@ -187,4 +187,12 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
     ] as const)
       expect(await joinAs(name, options)).toEqual({ isGuest, stderr: expect.stringContaining(note) })
   })
+
+  test('the owner of a shared daemon is told what leaving means for its guests', async () => {
+    const preview = (await laptop.run('leave', '--dry-run')).stdout
+    expect(preview).toContain('guests lose their access')
+    expect(preview).toContain('room for its data was not checked')
+    expect((await laptop.json('leave', '--force')).warnings.join()).toContain('guests lose their access')
+    expect(await ok(carol, 'leave')).toMatch(/^you no longer use the daemon of al for the grid \S+\n$/)
+  })
 })

@@ -103,6 +103,6 @@ export async function leaveAccount(session: Session): Promise<boolean> {
   if (!shared) return false
   await rm(join(dataDir, GUEST_FILE))
   session.output.document({ id: shared.node, grid: shared.grid.name })
-  session.output.line(`you no longer use the daemon of ${shared.account}, which stays in the grid ${shared.grid.name}`)
+  session.output.line(`you no longer use the daemon of ${shared.account} for the grid ${shared.grid.name}`)
   return true
 }
