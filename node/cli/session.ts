@@ -104,9 +104,7 @@ export function createSession(
     if (parentJob) return (await parentJob()).fetch
     const { fetchFor } = await import('../client/index.ts')
     const { dataDir, userDir, dev } = await location()
-    const unreachableHint = dev
-      ? 'start one: `roost dev up -n 3`'
-      : `start it: \`roost${globals.context ? ` --context ${globals.context}` : ''} up\``
+    const unreachableHint = dev ? 'start one: `roost dev up -n 3`' : `start it: \`${commandPrefix(globals)} up\``
     return fetchFor(dataDir, { userDir, env: host.env, signal: interruptSignal(), unreachableHint, headersFor })
   })
   const keyring = once(async (): Promise<Keyring> => {
@@ -189,6 +187,11 @@ export function createSession(
     },
   }
   return session
+}
+
+/** Returns how a suggested command must start to reach the same context as this one. */
+export function commandPrefix({ context }: Globals): string {
+  return context ? `roost --context ${context}` : 'roost'
 }
 
 /** Returns whether the user specified a data directory or a context, which takes precedence over any dev grid. */

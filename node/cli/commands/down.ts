@@ -3,7 +3,7 @@ import { stopDaemon } from '../../client/index.ts'
 import type { LendingReport } from '../../lending/index.ts'
 import type { Flags } from '../action.ts'
 import { get } from '../request.ts'
-import type { Session } from '../session.ts'
+import { commandPrefix, type Session } from '../session.ts'
 import { loadOutageFilter } from './old-departure.ts'
 import { refuseUnnamedDev } from './own-daemon.ts'
 
@@ -15,18 +15,18 @@ export async function down(session: Session, _operands: readonly string[], { han
     () => false,
   )
   // A client lends nothing, and has no offer.
-  const hasJobs = await get<LendingReport>(session, '/node/offer').then(
-    ({ resources }) => Boolean(resources['cores']?.used),
-    () => false,
-  )
+  const lending = await get<LendingReport>(session, '/node/offer').catch(() => undefined)
   const isOutage = await loadOutageFilter(session)
   const stopped = await stopDaemon(session.fetch, handOver ? '/shutdown?handOver=true' : '/shutdown')
   const status = { ...stopped, unavailable: stopped.unavailable.filter(isOutage) }
   session.output.document({ id: status.id, name: status.name, pid: status.pid, unavailable: status.unavailable })
   session.output.line(`${status.name} is down`)
-  if (hasJobs)
+  const roost = commandPrefix(session.globals)
+  if (lending?.resources.cores?.used)
     session.output.progress(
-      'its jobs go on without the daemon; to take the machine back, run `roost up --detach` and `roost node pause`',
+      lending.pause && !lending.pause.exempts
+        ? 'it is paused, so its jobs stay suspended, and keep their memory'
+        : `its jobs go on without the daemon; to take the machine back, run \`${roost} up --detach\` and \`${roost} node pause\``,
     )
   if (status.unavailable.length > 0)
     session.output.progress(

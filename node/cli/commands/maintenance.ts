@@ -4,6 +4,7 @@ import type { MaintenanceWindows, NodeReport, RecoverySurface, Status } from '..
 import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
+import { warnOfOtherGrids } from './other-grids.ts'
 
 type CordonReply = Awaited<ReturnType<RecoverySurface['cordon']>>
 
@@ -30,6 +31,7 @@ export async function drainNode(session: Session, [name]: readonly string[], fla
   const { attributes } = await get<NodeReport>(session, `/nodes/${id}`)
   if (Number(attributes['RunningJobs']) > 0)
     session.output.progress(`units still running on this node: ${attributes['RunningJobs']}`)
+  await warnOfOtherGrids(session, { isDrain: true })
 }
 
 /** Implements `roost node undrain [NODE]`. */

@@ -3,8 +3,9 @@ import { RoostError } from '../../../overlay/index.ts'
 import type { LendingReport } from '../../lending/index.ts'
 import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
-import type { Session } from '../session.ts'
+import { commandPrefix, type Session } from '../session.ts'
 import { readDelayMs, readOfferFlags, readUntilMs } from './offer-flags.ts'
+import { warnOfOtherGrids } from './other-grids.ts'
 
 /** `roost node offer`: applies the flags, if any, and prints what the machine lends. */
 export async function offerNode(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
@@ -30,6 +31,7 @@ export async function offerNode(session: Session, _args: readonly string[], flag
   if (report.offer.when === undefined) output.line('when     always')
   printState(session, report)
   for (const warning of report.warnings) output.progress(`warning: ${warning}`)
+  if (change) await warnOfOtherGrids(session)
 }
 
 /** Implements `roost node pause`. */
@@ -43,14 +45,18 @@ export async function pauseNode(session: Session, _args: readonly string[], flag
     ...(typeof moveAfter === 'string' && { moveAfterMs: readDelayMs(moveAfter, '--move-after') }),
   }
   printState(session, await send<LendingReport>(session, 'POST', '/node/pause', request))
-  session.output.progress('end the pause with `roost node resume`')
+  session.output.progress(`end the pause with \`${commandPrefix(session.globals)} node resume\``)
+  await warnOfOtherGrids(session)
 }
 
 /** Implements `roost node resume`. */
 export async function resumeNode(session: Session): Promise<void> {
   const report = await send<LendingReport>(session, 'DELETE', '/node/pause')
   printState(session, report)
-  if (report.pause) session.output.progress('to lend the machine now, run `roost node offer --when always`')
+  if (report.pause)
+    session.output.progress(
+      `to lend the machine now, run \`${commandPrefix(session.globals)} node offer --when always\``,
+    )
 }
 
 /** Summarises an offer in one line. */
@@ -66,7 +72,7 @@ export function describeOffer({ offer, resources, storeBytes, pause }: LendingRe
   return `${parts.filter(Boolean).join(', ')}${pause ? `; now ${inLocalTime(pause.reason)}` : ''}`
 }
 
-function printState({ output }: Session, report: LendingReport): void {
+function printState({ globals, output }: Session, report: LendingReport): void {
   const { offer, pause, suspendedCount } = report
   output.document(report)
   const readings = Object.entries(report.readings).map(([name, value]) => `${name} = ${value}`)
@@ -78,7 +84,7 @@ function printState({ output }: Session, report: LendingReport): void {
   if (suspendedCount === 0) return
   if (pause?.isFlexible) {
     output.line(`jobs     ${suspendedCount} suspended, to be moved only if that costs less than waiting`)
-    return output.progress('to free their memory now, run `roost node pause --move-after 0`')
+    return output.progress(`to free their memory now, run \`${commandPrefix(globals)} node pause --move-after 0\``)
   }
   const leftMs = pause ? (pause.moveAtMs ?? Infinity) - Date.now() : 0
   const moving = leftMs > 0 ? `to be moved in ${durationText(leftMs)}` : 'being moved'

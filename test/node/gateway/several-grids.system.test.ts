@@ -130,4 +130,22 @@ describe.skipIf(NO_OWNERS)("a machine in its owner's grid and in a club's", () =
     await bob.json('reserve', 'cancel', '@last')
     await untilState(dave, id, 'done')
   })
+
+  test('names the other grid whenever its owner limits one, until that lends nothing either', async () => {
+    const notes = async (line: string): Promise<string> => {
+      const { status, stderr } = await bob.run(...line.split(' '))
+      expect(status, stderr).toBe(0)
+      return stderr
+    }
+    for (const command of ['offer --cores 1', 'drain', 'pause', `pause --data ${bob.dataDir}`])
+      expect(await notes(`node ${command}`)).toMatch(/still lends to the grid club.*`roost --context club node pause`/)
+    expect(await notes('--context club node pause')).toBe('end the pause with `roost --context club node resume`\n')
+    await notes('node resume')
+    expect(await notes('--context club node drain')).not.toContain('lab')
+    expect(await notes('--context club node pause')).toMatch(/grid lab.*`roost --context default node pause`/)
+    await notes('node offer --cores 0')
+    expect(await notes('--context club node pause')).not.toContain('lab')
+    await notes('down')
+    expect(await notes('--context club node pause')).toContain('the daemon for the grid lab is down')
+  })
 })

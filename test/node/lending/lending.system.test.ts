@@ -67,7 +67,7 @@ describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
     for (const command of [['resume', job], ['show', job], ['why', job], ['ps']])
       expect(await text(alice, ...command)).toContain('suspended because bob-pc is paused by its owner')
     expect((await alice.run('exec', job, '--', 'true')).stderr).toContain('needs the machine')
-    await bob.json('down')
+    expect((await bob.run('down')).stderr).toContain('its jobs stay suspended')
     await grid.start(bob)
     expect(await text(bob, 'status')).toContain('paused by its owner')
     expect(programOn(bob)).toContain('(stopped)')
