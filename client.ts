@@ -1,7 +1,15 @@
 import { setMaxListeners } from 'node:events'
 import { resolve } from 'node:path'
 import { hc } from 'hono/client'
-import { loadSubmitJob, type Job, type JobAction, type JobApp, type JobList, type SubmitReply } from './aem/index.ts'
+import {
+  findActiveEnvironment,
+  loadSubmitJob,
+  type Job,
+  type JobAction,
+  type JobApp,
+  type JobList,
+  type SubmitReply,
+} from './aem/index.ts'
 import {
   Api,
   JobHandle,
@@ -177,7 +185,7 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     jobs: hc<JobApp>('http://roost/aem', { fetch }),
     files: hc<FileApp>('http://roost/xfs', { fetch: signingFetch }),
     metrics: (await loadMetricClient())(fetch),
-    run: (command, runOptions) => run(api, command, runOptions),
+    run: async (command, runOptions) => run(api, command, await withActiveEnvironment(runOptions, 'envFrom')),
     job: async (id) => new JobHandle(api, (await new JobHandle(api, String(id)).status()).id),
     listJobs({ all, labels = {} } = {}) {
       const pairs = Object.entries(labels).map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
@@ -192,7 +200,8 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     submit: async (description, { directory, yes, fresh, volumes, secrets } = {}) => {
       requireExactNumbers(description)
       if (byToken) {
-        const body = { job: description, directory: resolve(directory ?? '.'), yes, fresh, volumes, secrets }
+        const job = await withActiveEnvironment(description, 'env-from')
+        const body = { job, directory: resolve(directory ?? '.'), yes, fresh, volumes, secrets }
         const { id, warnings } = await api.json<SubmitReply>('/jobs', { body })
         return new JobHandle(api, id, { warnings })
       }
@@ -217,6 +226,14 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     fetch,
     sign,
   }
+}
+
+/** Replaces `active` in a job's field with the name of this process's environment, which the daemon cannot see. */
+async function withActiveEnvironment<Fields>(job: Fields, field: 'envFrom' | 'env-from'): Promise<Fields> {
+  const given = (job as Record<string, string | { readonly file?: string }> | undefined)?.[field]
+  const table = typeof given === 'string' ? { file: given } : given
+  const file = table?.file === 'active' && (await findActiveEnvironment())
+  return file ? { ...job, [field]: { ...table, file } } : job
 }
 
 function tokenFetchFor({ url, token, dataDir, context }: ConnectOptions, signal: AbortSignal): Fetch | undefined {

@@ -114,6 +114,11 @@ export async function loadSubmitJob(): Promise<typeof submitFromDirectory> {
   return (await import('./commands/index.ts')).submitFromDirectory
 }
 
+/** Returns this process's activated environment as a value for `env-from`, for the client library. */
+export async function findActiveEnvironment(): Promise<string | undefined> {
+  return (await import('./commands/index.ts')).activeReference(process.env)
+}
+
 export type { DownloadReply, DownloadRequest, JobFiles, SubmitReply } from './commands/v1/index.ts'
 export type { Job, JobApp, JobList, Why } from './service/index.ts'
 export type { JobAction, JobEvent } from './protocol/index.ts'

@@ -10,6 +10,7 @@ import { registerStatus } from './status/index.ts'
 import { registerTes } from './tes/index.ts'
 
 export { submitFromDirectory } from '../client/index.ts'
+export { activeReference } from '../protocol/index.ts'
 
 /** Declares the job commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {

@@ -218,6 +218,7 @@ export {
   ENVIRONMENTS_ATTRIBUTE,
   ACTIVE_ENVIRONMENT,
   activePrefix,
+  activeReference,
   isInstalledEnvironment,
   environmentKindOf,
   environmentTag,

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { promisify } from 'node:util'
 import type { DownloadReply, DownloadRequest, Job, JobAction, JobEvent, JobFiles, Why } from '../../aem/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { pauseOrThrow, type Api } from './api.ts'
@@ -127,8 +128,9 @@ export class JobHandle {
   }
 
   /** Saves the job's files like `roost get`. `to` defaults to the folder of a job that was submitted with `here`. */
-  download(to?: string, options: Omit<DownloadRequest, 'to'> = {}): Promise<DownloadReply> {
-    return this.#api.json(`${this.#path}/download`, { body: { ...options, to: to && resolve(to) } })
+  async download(to?: string, options: Omit<DownloadRequest, 'to'> = {}): Promise<DownloadReply> {
+    const body = { ...options, to: to && resolve(to) }
+    return this.#api.json(`${this.#path}/download`, { body, query: { umask: await readUmask() } })
   }
 
   /** Waits for the job to start, and forwards a local port to it until it ends or the tunnel is closed. */
@@ -204,4 +206,10 @@ export class JobHandle {
         })
     }
   }
+}
+
+/** Asks a shell, because `process.umask()` clears the mask for a moment, while other threads may create files. */
+async function readUmask(): Promise<string> {
+  const { exec } = await import('node:child_process')
+  return (await promisify(exec)('umask')).stdout.trim()
 }

@@ -45,6 +45,9 @@ async function load(
       },
       scopes: caller.scopes,
       forward: (signed) => surface(signed, caller, signed === request ? chunks : undefined),
-      offload: (body) => files.post(new URL(request.url).pathname, body, request.signal),
+      offload: (body) => {
+        const { pathname, search } = new URL(request.url)
+        return files.post(pathname + search, body, request.signal)
+      },
     })
 }

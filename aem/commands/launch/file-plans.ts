@@ -5,7 +5,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { dependencyFields, expectsSlurm, parseSlurmTime, TIME_EXAMPLES, type JobText } from '../../description/index.ts'
 import {
   ACTIVE_ENVIRONMENT,
-  activePrefix,
+  activeReference,
   malformedJob,
   readDescription,
   STAGE_COUNT_MAX,
@@ -114,8 +114,7 @@ export async function planFile(
 function withActiveEnvironment({ raw, script, description: { envFrom } }: JobText): JobFields {
   const fields = raw as JobFields
   if (envFrom?.file !== ACTIVE_ENVIRONMENT) return fields
-  const prefix = activePrefix(process.env)
-  const file = script?.activates ?? (prefix && `${prefix === process.env['CONDA_PREFIX'] ? 'conda' : 'venv'}:${prefix}`)
+  const file = script?.activates ?? activeReference(process.env)
   return file ? { ...fields, 'env-from': { ...envFrom, file } } : fields
 }
 

@@ -32,6 +32,7 @@ interface FetchOptions extends Pick<BringBackOptions, 'pipeline'> {
   readonly to: string
   readonly force?: boolean | undefined
   readonly merge?: boolean | undefined
+  readonly umask?: number | undefined
   /** Replaces unchanged inputs and keeps both versions after a conflict, even if the job has no folder. */
   readonly updates?: boolean
   /** Absent for all results of the whole job. */
@@ -104,7 +105,7 @@ export async function fetchFolder(
 export async function fetchResults(
   context: CommandContext,
   plan: ResultPlan,
-  { to, force, merge, selection, pipeline, updates = false }: FetchOptions,
+  { to, force, merge, umask, selection, pipeline, updates = false }: FetchOptions,
   report: FetchReport,
 ): Promise<void> {
   const [job, source] = [jobOf(plan), resultSource(context, plan.id)]
@@ -121,6 +122,7 @@ export async function fetchResults(
   const merging = new Merge(journal, { ...job, updates: job.updates || updates }, listing.entries, {
     to,
     force,
+    umask,
     displacedFiles,
     partialReruns: partialRerunsOf(context, submittedIdOf(plan.id)),
     completedRuns: runsCompletedBy(context, submittedIdOf(plan.id)),

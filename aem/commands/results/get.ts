@@ -26,6 +26,7 @@ export interface GetOptions {
   readonly list?: true
   readonly all?: true
   readonly merge?: true
+  readonly umask?: number | undefined
 }
 
 /**
@@ -45,7 +46,7 @@ export async function get(
   const plan = selectUnits(await findPlan(context, name, options.attempt), options)
   const selection = selectionOf(plan, names, options)
   const report = new FetchReport(context.output, { printsPaths: true })
-  const { to, force, merge } = options
+  const { to, force, merge, umask } = options
   if (plan.isArray) await learnRerunsOf(context, [plan.id])
   const ids = [...runsCompletedBy(context, plan.id), plan.id, ...partialRerunsOf(context, plan.id)]
   const isWhole = !options.list && !selection.paths && options.unit === undefined && options.attempt === undefined
@@ -66,10 +67,10 @@ export async function get(
   } else if (options.list) return list(context, plan, selection, report)
   else if (plan.folder && isWhole) {
     const directory = to ?? folderPath(context, plan)
-    for (const run of runs) await fetchFolder(context, run, { to: directory, force }, report)
+    for (const run of runs) await fetchFolder(context, run, { to: directory, force, umask }, report)
   } else
     for (const run of withNewestElements(runs))
-      await fetchResults(context, run, { selection, to: to ?? '.', force, merge }, report)
+      await fetchResults(context, run, { selection, to: to ?? '.', force, merge, umask }, report)
   if (plan.folder && !selection.paths) await warnOfScriptErrors(context, plan)
   for (const { id, missingCount } of selection.paths ? [] : runs)
     if (missingCount === undefined) await warnOfUnfetched(context, id)

@@ -65,6 +65,7 @@ export async function download(
   client: MemberContext,
   job: string,
   { to: given, paths = [], all, force, merge, unit }: DownloadRequest,
+  umask: string | undefined,
 ): Promise<DownloadReply> {
   const { findPlan, get } = await loadResultFiles()
   const { id, folder } = await findPlan(client, job)
@@ -77,7 +78,12 @@ export async function download(
   let files: DownloadReply['files'] = []
   const document = (report: unknown): void => void ({ files } = report as DownloadReply)
   const flags = { ...(all && { all }), ...(force && { force }), ...(merge && { merge }) }
-  const options = { to, ...flags, ...(unit !== undefined && { unit }) }
+  const options = {
+    to,
+    umask: umask === undefined ? undefined : parseInt(umask, 8),
+    ...flags,
+    ...(unit !== undefined && { unit }),
+  }
   await get({ ...client, output: { ...client.output, document } }, id, paths, options)
   return { files, warnings: [...client.warnings] }
 }

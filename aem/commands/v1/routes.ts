@@ -16,6 +16,7 @@ import {
   updateJob,
 } from '../../client/index.ts'
 import { download, listFiles, readFile } from './files.ts'
+import { listJobs } from './list.ts'
 import { ReplyStream } from './reply-stream.ts'
 import { PlainRouter } from './router.ts'
 import * as schemas from './schemas.ts'
@@ -90,10 +91,11 @@ function addJobRoutes(router: PlainRouter): void {
       operationId: 'listJobs',
       scope: 'read',
       summary: 'List jobs, newest first',
+      description: 'Without `limit` and `user`, your own jobs are listed beyond the default limit.',
       query: jobListQuerySchema,
       reply: jobListSchema,
     },
-    ({ client, request }) => requestJson(client, `/jobs${new URL(request.url).search}`),
+    ({ client, request }) => listJobs(client, new URL(request.url).searchParams),
   )
   router.add(
     'GET /jobs/{id}',
@@ -176,10 +178,11 @@ function addOutputRoutes(router: PlainRouter): void {
       operationId: 'downloadJobFiles',
       scope: 'admin',
       summary: "Save a job's files in a local directory, like `roost get`",
+      query: schemas.downloadQuerySchema,
       body: schemas.downloadSchema,
       reply: schemas.downloadReplySchema,
     },
-    ({ client, offload, id, body }) => offload?.(body) ?? download(client, id, body),
+    ({ client, offload, id, query, body }) => offload?.(body) ?? download(client, id, body, query.umask),
   )
 }
 

@@ -91,6 +91,14 @@ export const downloadSchema = z
   })
   .openapi('DownloadRequest')
 
+/** It is not in the body, because older versions refuse unknown fields there. */
+export const downloadQuerySchema = z.object({
+  umask: text
+    .regex(/^0?[0-7]{1,3}$/, 'expected an octal number, such as 022')
+    .optional()
+    .openapi({ description: "The caller's umask in octal, for new directories. Default: that of the API's process." }),
+})
+
 export const downloadReplySchema = z
   .object({ files: z.array(file.extend({ path: text })), warnings })
   .openapi('DownloadReply')

@@ -2,6 +2,7 @@ import { stat } from 'node:fs/promises'
 import type { MemberContext } from '../../../overlay/contract/index.ts'
 import { requireScope, RoostError, type TokenScope } from '../../../overlay/index.ts'
 import {
+  ACTIVE_ENVIRONMENT,
   isRegistryImage,
   malformedJob,
   mergeFields,
@@ -41,6 +42,10 @@ export async function submit(client: MemberContext, request: SubmitRequest): Pro
   if (description.interactive) throw malformedJob(['interactive'], 'only `roost run` can start an interactive job')
   const unset = description.secrets?.find((name) => !Object.hasOwn(secrets, name))
   if (unset !== undefined) throw malformedJob(['secrets'], `give the value of ${unset} in the request's \`secrets\``)
+  if (description.envFrom?.file === ACTIVE_ENVIRONMENT)
+    throw new RoostError('USAGE', 'env-from: the request does not say which venv or conda environment is active', {
+      hint: 'name it as venv:PATH or conda:NAME',
+    })
   const directory = await directoryOf(description, request)
   const expanded = await expandItems(fields, directory, itemsOf(request, description))
   const local = inputsOf(description, directory).filter(({ name }) => !Object.hasOwn(files, name))

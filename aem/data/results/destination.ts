@@ -48,6 +48,8 @@ export interface DestinationOptions {
   readonly followsLinks?: boolean
   /** Writes through a link that would give a directory the suffix, if that is safe; see `#isSafeLink`. */
   readonly force?: boolean | undefined
+  /** The umask for new directories, if this process writes for another. */
+  readonly umask?: number | undefined
 }
 
 export interface Placement {
@@ -82,19 +84,30 @@ export class Destination {
   makeDirectory(name: string, mode = 0o777): string {
     const known = this.#directories.get(name)
     if (known !== undefined) return known
-    if (name === '.') fs.mkdirSync(this.root, { recursive: true })
+    if (name === '.') this.#mkdir(this.root, 0o777)
     for (const candidate of name === '.' ? [name] : this.#candidates(name)) {
       const path = join(this.root, candidate)
       const stats = (this.#options.followsLinks || name === '.' ? fs.statSync : fs.lstatSync)(path, OPTIONAL)
       const { force, suffix } = this.#options
       const isFollowed = force && suffix !== undefined && stats?.isSymbolicLink() && this.#isSafeLink(candidate)
       if (stats && !stats.isDirectory() && !isFollowed) continue
-      if (!stats) fs.mkdirSync(path, { mode: safeMode(mode) | 0o700, recursive: true })
+      if (!stats) this.#mkdir(path, safeMode(mode) | 0o700)
       else removeAbandonedParts(path)
       this.#directories.set(name, candidate)
       return candidate
     }
     throw new RoostError('CONFLICT', `${join(this.root, name)} exists and is not a directory`)
+  }
+
+  #mkdir(path: string, mode: number): void {
+    const { umask } = this.#options
+    // Unlike a later chmod, this covers the parents, and respects setgid bits and default ACLs.
+    const own = umask === undefined ? undefined : process.umask(umask)
+    try {
+      fs.mkdirSync(path, { mode, recursive: true })
+    } finally {
+      if (own !== undefined) process.umask(own)
+    }
   }
 
   /** Settles a file without its contents if possible, for example because it is already here. */

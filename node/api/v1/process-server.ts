@@ -18,8 +18,8 @@ import {
 import type { MemberConnection } from './member-context.ts'
 import { PlainApi } from './plain-api.ts'
 
-/** How often the process checks whether it is still needed. */
-const CHECK_MS = 10_000
+/** How often the process checks whether it is still needed, and so how long it may outlast `roost leave`. */
+const CHECK_MS = 1_000
 /** The headers that apply to one connection, or to this server's own authentication. */
 const UNFORWARDED: ReadonlySet<string> = new Set(['authorization', 'connection', 'expect', 'host', 'keep-alive'])
 

@@ -79,6 +79,21 @@ describe.skipIf(isUnavailable)('programs in other languages', { timeout: 400_000
     expect((await runAs(guest, commands!.replace(/token create[^)]*/, 'env'))).stdout).toBe('hello\nhello\n')
   })
 
+  test("a guest's Python program keeps waiting when its API process stops, and gets results with its own umask", async () => {
+    guest.write(
+      'waiting/wait.py',
+      `import os, roost, threading
+job = roost.connect().run("mkdir o; echo x > o/r", here=True, hold=True)
+threading.Thread(target=os.system, args=[f"(roost serve api stop; roost job release {job.id}) >&2"]).start()
+job.wait()
+os.umask(0o077)
+job.download("private")
+print(*(oct(os.stat(path).st_mode & 0o777) for path in ("o", "private/o")))`,
+    )
+    const script = 'umask 022; cd waiting; PYTHONPATH=$(roost sdk python) python3 wait.py'
+    expect((await runAs(guest, script)).stdout).toBe('0o755 0o700\n')
+  })
+
   test("another Unix user can use neither a guest's API nor a tunnel", async () => {
     const { socket, url, token } = await guest.json('api', 'env')
     expect((await runAs(guest, `curl -s --oauth2-bearer ${token} ${url}/status`)).stdout).toContain(owner.id)

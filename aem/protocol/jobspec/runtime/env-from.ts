@@ -63,6 +63,12 @@ export function activePrefix(env: Readonly<Record<string, string | undefined>>):
   return searched?.find((prefix) => prefixes.includes(prefix)) ?? prefixes[0]
 }
 
+/** Returns a shell's activated environment as `venv:PATH` or `conda:PATH`. */
+export function activeReference(env: Readonly<Record<string, string | undefined>>): string | undefined {
+  const prefix = activePrefix(env)
+  return prefix && `${prefix === env['CONDA_PREFIX'] ? 'conda' : 'venv'}:${prefix}`
+}
+
 /** Classifies a file by its name. Throws `JOB_MALFORMED` for an unknown kind. */
 export function environmentKindOf(file: string): EnvironmentKind {
   if (/(^|\/)pyproject\.toml$/.test(file)) return 'project'

@@ -5,6 +5,7 @@ export {
   UNISOLATED_TOOLS_ATTRIBUTE,
   ACTIVE_ENVIRONMENT,
   activePrefix,
+  activeReference,
   isInstalledEnvironment,
   environmentKindOf,
   environmentRank,

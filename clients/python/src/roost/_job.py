@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import codecs
 import os
+import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -10,7 +11,7 @@ from datetime import datetime, timedelta, timezone
 from typing import Any, Literal
 
 from ._errors import JobFailedError, RoostError, log, retry
-from ._http import Api, segment
+from ._http import Api, segment, without_none
 from ._tunnel import Tunnel
 
 Stream = Literal["stdout", "stderr", "both"]
@@ -139,8 +140,10 @@ class Job:
         self, to: str | os.PathLike[str] | None = None, *, paths: Sequence[str] | None = None, force: bool = False
     ) -> None:
         """Fetches results like `roost get`. `to` defaults to the folder of a job that has `here=True`."""
-        directory = None if to is None else os.path.abspath(to)
-        for warning in self._api.post(f"{self._route}/download", to=directory, paths=paths, force=force)["warnings"]:
+        body = without_none({"to": None if to is None else os.path.abspath(to), "paths": paths, "force": force})
+        # `os.umask` reads the mask only by changing it, for all threads.
+        query = {"umask": subprocess.check_output("umask", shell=True, text=True).strip()}
+        for warning in self._api.request("POST", f"{self._route}/download", query=query, body=body).json()["warnings"]:
             log.warning("roost: %s", warning)
 
     def tunnel(self, port: int, *, unit: int = 0, local_port: int = 0) -> Tunnel:

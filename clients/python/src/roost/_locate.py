@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import http.client
 import json
 import os
 import shutil
 import subprocess
+import threading
+from collections import defaultdict
+from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +18,24 @@ from ._errors import RoostError, error_from
 from ._http import Api
 
 _SOCKET_NAME = "roost.sock"
+#: Lets one thread at a time start an API process. Each pid has its own lock, since a fork may inherit a held one.
+_starting: defaultdict[int, threading.Lock] = defaultdict(threading.Lock)
+
+
+@dataclass(frozen=True)
+class _ProcessApi(Api):
+    """The API process of a guest or a job, which `start_command` starts again if it has stopped."""
+
+    start_command: tuple[str, ...] = ()
+
+    def _connect(self) -> http.client.HTTPConnection:
+        with suppress(RoostError):
+            return super()._connect()
+        with _starting[os.getpid()]:
+            with suppress(RoostError):
+                return super()._connect()
+            _run(*self.start_command)
+        return super()._connect()
 
 
 def locate(context: str | None, data_dir: str | os.PathLike[str] | None) -> Api:
@@ -55,7 +78,11 @@ def context_names() -> list[str]:
 
 def _ask(command: str, *flags: str) -> Api:
     """Asks the CLI, which knows about contexts, the configuration file, development grids and shared daemons."""
-    return Api(_run(command, *flags, "api", "env")["socket"])
+    words = (command, *flags, "api", "env")
+    socket = Path(_run(*words)["socket"])
+    if socket.name == _SOCKET_NAME:
+        return Api(str(socket))
+    return _ProcessApi(str(socket), start_command=words)
 
 
 def _run(command: str, *args: str) -> Any:

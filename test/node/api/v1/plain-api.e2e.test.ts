@@ -1,12 +1,12 @@
 import { execFile, type ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { connect as connectTo } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { connect, type RoostClient } from '../../../../client.ts'
 import { Machine, until } from '../../../support/machine.ts'
 import { findFreePort } from '../../../support/ports.ts'
@@ -85,6 +85,7 @@ describe('curl', () => {
     [{ job: { run: 'true' }, files: { a: { base64: 'not base64!' } } }, 'invalid base64'],
     [{ job: { run: 'true', stage: 'here' }, files: { a: { text: '' } } }, 'stage: expected a mapping'],
     [{ job: { run: 'true', secrets: ['DAEMON_ONLY'] } }, 'give the value of DAEMON_ONLY'],
+    [{ job: { run: 'true', 'env-from': 'active' }, directory: machine.home }, 'does not say which venv'],
     [{ job: { run: 'true', volumes: ['home:/a'] } }, 'only the name of a volume'],
   ])('is told what is wrong with submission %#', async (request, message) => {
     expect((await call('/jobs', request)).error.message).toContain(message)
@@ -263,6 +264,33 @@ describe('the TypeScript client', () => {
     await job.download(join(machine.home, 'array'), { all: true })
     expect(readFileSync(join(machine.home, 'array/2/n'), 'utf8')).toBe('2\n')
     expect((await grid.listJobs({ all: true, labels: { set: 'a,b' } })).jobs).toMatchObject([{ id: job.id }])
+  })
+
+  test("creates directories with its own umask, not the daemon's", async () => {
+    const job = await grid.run('mkdir -m 777 o; echo x > o/r')
+    await job.wait()
+    onTestFinished(() => void process.umask(0o022))
+    for (const umask of [0o077, 0o002]) {
+      const to = join(machine.home, `umask-${umask}`)
+      process.umask(umask)
+      await job.download(to, { all: true })
+      expect([to, join(to, 'o')].map((path) => statSync(path).mode & 0o777)).toEqual([0o775 & ~umask, 0o775 & ~umask])
+    }
+  })
+
+  test('sends the environment that is active in its own process', async () => {
+    const venv = join(machine.home, 'venv')
+    mkdirSync(join(venv, 'lib/python3.12/site-packages'), { recursive: true })
+    writeFileSync(join(venv, 'pyvenv.cfg'), 'version = 3.12.0\n')
+    vi.stubEnv('VIRTUAL_ENV', venv).stubEnv('CONDA_PREFIX', undefined)
+    onTestFinished(() => void vi.unstubAllEnvs())
+    const { token } = await machine.ask('/node/tokens', { scopes: ['admin'] })
+    const byToken = await connect({ url: endpoint.url, token })
+    const jobs = [
+      await grid.run('true', { envFrom: 'active', hold: true }),
+      await byToken.submit({ run: 'true', 'env-from': { file: 'active' }, hold: true }),
+    ]
+    for (const job of jobs) expect((await job.cancel()).description?.envFrom?.file).toBe('venv-packages.txt')
   })
 
   test('connects to a port of a job, and cancels it', async () => {
