@@ -21,7 +21,7 @@ import { CopyEstimate } from './copy-estimate.ts'
 import { countText, nameText, sizeText } from './format.ts'
 import { parseGridPath } from './grid-path.ts'
 import { moveNewerJournal } from './restored-journals.ts'
-import { Tally } from './tally.ts'
+import { REPEAT_WITH_ARCHIVE, Tally } from './tally.ts'
 import { Download, LocalTree, upload, volumeCopier, VolumeTree, withRoomCheck } from './trees/index.ts'
 
 /** The size limit for the file of `--exclude-from`. */
@@ -186,7 +186,7 @@ class Mirror {
         ? `, ${sizeText(totals.bytes)} copied`
         : ''
     this.#output.progress(`checked ${countText(totals.filesCount, 'file')}: ${changes}${outcome}`)
-    tally.reportStricter('`roost fs chmod`, or run this again with -a')
+    tally.reportStricter(REPEAT_WITH_ARCHIVE)
     failures.requireNone()
   }
 

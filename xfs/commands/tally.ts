@@ -4,6 +4,9 @@ import type { BandwidthLimit } from './bandwidth-limit.ts'
 import { sizeText, completedText } from './format.ts'
 import { barText, ProgressLine } from '../../lib/terminal/index.ts'
 
+/** How to widen permissions after a command that has the option `-a`. */
+export const REPEAT_WITH_ARCHIVE = '`roost fs chmod`, or run this again with -a'
+
 /** Counts the files and bytes that a command copies, and shows progress on stderr. */
 export class Tally {
   /** The limit that `counting` applies, and that data which bypasses it must obey too. */
@@ -117,9 +120,9 @@ export class Tally {
   }
 
   /** Clears the progress line and prints the totals if `--json` is set. */
-  end(): void {
+  end(remedy?: string): void {
     this.clear()
-    this.reportStricter()
+    this.reportStricter(remedy)
     this.#output.document(this.totals)
   }
 

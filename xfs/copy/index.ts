@@ -1,7 +1,7 @@
 export type { Change, CopyRules } from './copy-rules.ts'
 export { Failures } from './failures.ts'
 export { compileFilter, type FilterRule } from './filter.ts'
-export { groupRightsOf } from './narrowing.ts'
+export { groupRightsOf, limitedBy } from './narrowing.ts'
 export { decodeName, displayName, encodeName, requireUtf8 } from './raw-names.ts'
 export {
   inheritAccess,
@@ -15,7 +15,6 @@ export {
 export { findJournals, moveJournalAside } from './stale-journals.ts'
 export {
   copiedMode,
-  keptMode,
   relativeBelow,
   temporaryBeside,
   type FileCopier,

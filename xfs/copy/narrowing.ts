@@ -1,20 +1,44 @@
 import { isDeepStrictEqual } from 'node:util'
 import { commonMode } from '../protocol/index.ts'
-import type { TreeEntry } from './tree.ts'
+import type { CopyRules } from './copy-rules.ts'
+import type { Described } from './replace.ts'
+import { keptMode, type TreeEntry } from './tree.ts'
 
 /** Limits the permissions of a copy between entries of volumes, whose groups and ACLs may differ. */
 
 type Rights = Pick<TreeEntry, 'mode' | 'group' | 'members'>
 
 /**
+ * Returns the permissions with which `source` updates `existing` without opening it to more members, and whether they
+ * are stricter than its own. With `isExtended`, the source brings its owner, group and ACLs.
+ */
+export function limitedBy<Source extends Described>(
+  source: Source,
+  existing: TreeEntry,
+  { isExtended, isMirror }: Pick<CopyRules, 'isExtended' | 'isMirror'>,
+): { readonly limited: Source; readonly isStricter: boolean } {
+  if (isExtended) {
+    const limited = narrowedTo(source, existing)
+    return { limited, isStricter: !hasSamePermissions(source, limited) }
+  }
+  const mode = keptMode(source, existing, isMirror)
+  return { limited: { ...source, mode }, isStricter: (source.mode & ~mode & 0o077) !== 0 }
+}
+
+export function hasSamePermissions(one: Described, other: Described): boolean {
+  const isSame = one.mode === other.mode && one.owner === other.owner && hasSameLists(one, other)
+  return isSame && isDeepStrictEqual(one.defaults, other.defaults)
+}
+
+/**
  * Returns `source` with permissions that give no other member more than `existing` does. If they had to change, they
  * also give nobody more than `source` does.
  */
-export function narrowedTo(source: TreeEntry, existing: TreeEntry): TreeEntry {
+function narrowedTo<Source extends Described>(source: Source, existing: TreeEntry): Source {
   // A file that stays readable may become executable again.
   const limit =
     source.type === 'file' ? { ...existing, mode: existing.mode | ((existing.mode & 0o044) >> 2) } : existing
-  const defaultsOf = ({ defaults, group }: TreeEntry): Rights => ({ mode: 0o755, ...defaults, group })
+  const defaultsOf = ({ defaults, group }: Described): Rights => ({ mode: 0o755, ...defaults, group })
   const { defaults } = givesMore(defaultsOf(source), defaultsOf(existing)) ? existing : source
   const sticky = source.type === 'directory' && source.mode & 0o022 ? existing.mode & 0o1000 : 0
   const mode = source.mode | sticky

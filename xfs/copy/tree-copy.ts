@@ -1,11 +1,10 @@
 import { posix } from 'node:path'
-import { isDeepStrictEqual } from 'node:util'
 import { RoostError } from '../../overlay/index.ts'
 import { below, databaseOfJournal, HardLinks, runConcurrently } from '../protocol/index.ts'
 import type { CopyRules } from './copy-rules.ts'
 import { Deletion } from './deletion.ts'
 import { MountOverlap } from './mount-overlap.ts'
-import { modeWithoutLists, narrowedTo } from './narrowing.ts'
+import { hasSamePermissions, limitedBy, modeWithoutLists } from './narrowing.ts'
 import { requireUtf8 } from './raw-names.ts'
 import {
   inheritAccess,
@@ -18,15 +17,7 @@ import {
 } from './replace.ts'
 import type { Create } from './replace.ts'
 import { findJournals, moveJournalAside } from './stale-journals.ts'
-import {
-  keptMode,
-  pairByName,
-  relativeBelow,
-  type FileCopier,
-  type Placement,
-  type Tree,
-  type TreeEntry,
-} from './tree.ts'
+import { pairByName, relativeBelow, type FileCopier, type Placement, type Tree, type TreeEntry } from './tree.ts'
 
 interface Item extends Placement {
   readonly parent?: OpenDirectory
@@ -226,7 +217,7 @@ export class TreeCopy {
 
   /** Returns the source with the permissions that its copy may have. */
   #limited(item: Item, { isReported = false } = {}): TreeEntry {
-    const { isExtended, isMirror, widens = isExtended, tally } = this.#rules
+    const { isExtended, widens = isExtended, tally } = this.#rules
     const limit = this.#limitOf(item)
     let { source } = item
     if (this.#dropsLists && source.type !== 'link') {
@@ -235,12 +226,9 @@ export class TreeCopy {
       source = { ...source, mode }
     }
     if (!limit || widens) return source
-    const kept = isExtended ? narrowedTo(source, limit) : { ...source, mode: keptMode(source, limit, isMirror) }
-    const isStricter = isExtended
-      ? !isDeepStrictEqual(permissionsOf(source), permissionsOf(kept))
-      : (source.mode & ~kept.mode & 0o077) !== 0
+    const { limited, isStricter } = limitedBy(source, limit, this.#rules)
     if (isReported && isStricter) tally.keptStricter?.()
-    return kept
+    return limited
   }
 
   async #beginChange(directory: OpenDirectory | undefined): Promise<void> {
@@ -315,7 +303,7 @@ export class TreeCopy {
 
   async #link(item: Item, first: FirstCopy): Promise<void> {
     // The link replaces a file that may be closed to more members than the first copy is.
-    const isLimited = !isDeepStrictEqual(permissionsOf(item.source), permissionsOf(this.#limited(item)))
+    const isLimited = !hasSamePermissions(item.source, this.#limited(item))
     const copy = isLimited && this.#limitOf(item) ? await this.#to.find(first.path) : undefined
     if (copy) await this.#setMetadata(this.#limited({ ...item, source: copy }, { isReported: true }), copy)
     try {
@@ -427,8 +415,4 @@ export class TreeCopy {
     if (parent) parent.isIncomplete = true
     this.#rules.failures.add(this.#copier.from.describe(source.path), thrown)
   }
-}
-
-function permissionsOf({ mode, owner, group, members = {}, defaults }: TreeEntry): object {
-  return { mode, owner, group, members, defaults }
 }

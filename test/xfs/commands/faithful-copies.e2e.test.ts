@@ -215,6 +215,7 @@ test.each([
   ['cp-within', 'cp -r v:/open/d v:/TO'],
   ['cp-between', 'cp -r w:/open/d v:/TO'],
   ['import', 'import open.tar v:/TO'],
+  ['import-export', 'import exported.tar v:/TO'],
 ])('%s gives nobody more access to the entries that it updates', async (top, command) => {
   sh(`rm -rf open; mkdir -p open/d/sub; cd open/d; echo old | tee private shared linked run`)
   sh('chmod -R u=rwX,go=rX open')
@@ -237,7 +238,10 @@ test.each([
   const before = await describe()
   sh('cd open/d; echo newer | tee private shared linked; chmod a+x run; tar -C .. -cf ../../open.tar d')
   for (const volume of ['v', 'w']) await fs(`sync -a open ${volume}:/`)
+  await fs('export --force v:/open exported.tar')
   await fs(command.replace('TO', top))
+  // An export has exact permissions, so the ACL's member also loses the right that it does not give.
+  if (top === 'import-export') before[4].mode = 0o640
   expect(await describe()).toEqual(before.with(-1, { ...before.at(-1), mode: 0o750 }))
   expect(await entryOf('v', `/${top}/d/linked`)).toMatchObject({ sizeBytes: 6, linksCount: 1 })
 })
@@ -255,21 +259,26 @@ test('sync says how many stricter modes it has kept, and widens them with -a', a
   expect(await entryOf('w', '/closed/f')).toMatchObject({ mode: 0o664 })
 })
 
-test('snap restore opens existing entries to more members only with -a', async () => {
-  sh('mkdir -p shut/d; cd shut; echo old | tee mode group acl tight first; ln first second; chmod -R u=rwX,go=rX .')
+test.each([
+  ['shut', 'snap make shut s', 'snap restore shut s'],
+  ['packed', 'export packed packed.tar', 'import packed.tar packed'],
+])('a restore opens existing entries to more members only with -a: %s', async (volume, save, restore) => {
+  sh(
+    `mkdir -p ${volume}/d; cd ${volume}; echo old | tee mode group acl tight first; ln first second; chmod -R u=rwX,go=rX .`,
+  )
   const run = async (...commands: string[]): Promise<void> => {
-    for (const command of commands) await fs(command)
+    for (const command of commands) await fs(command.replaceAll('shut', volume))
   }
   await run('mk shut', 'sync shut/ shut:/', `group shut lab ${ANN}`, `group shut pi ${ANN}`, 'chgrp lab shut:/group')
-  await run('chmod 640 shut:/group shut:/tight', 'snap make shut s', 'rm shut:/first', 'chgrp pi shut:/group')
+  await run('chmod 640 shut:/group shut:/tight', save, 'rm shut:/first', 'chgrp pi shut:/group')
   await run('chmod go= shut:/mode shut:/d shut:/second', `acl shut:/acl user:${ANN}:- mask::r`, 'chmod 666 shut:/tight')
   const names = ['mode', 'd', 'second', 'group', 'acl', 'tight']
   const modes = (): Promise<number[]> =>
-    Promise.all(names.map(async (name) => (await entryOf('shut', `/${name}`)).mode))
-  expect((await machine.run('fs', 'snap', 'restore', 'shut', 's')).stderr).toMatch(/stricter permissions.*-a\n$/)
+    Promise.all(names.map(async (name) => (await entryOf(volume, `/${name}`)).mode))
+  expect((await machine.run('fs', ...restore.split(' '))).stderr).toMatch(/stricter permissions.*-a\n$/)
   expect(await modes()).toEqual([0o600, 0o700, 0o600, 0o600, 0o644, 0o640])
-  expect(await entryOf('shut', '/acl')).toMatchObject({ members: { [ANN]: 0 } })
-  await fs('snap restore -a shut s')
+  expect(await entryOf(volume, '/acl')).toMatchObject({ members: { [ANN]: 0 } })
+  await fs(`${restore} -a`)
   expect(await modes()).toEqual([0o644, 0o755, 0o644, 0o640, 0o644, 0o640])
 })
 
@@ -302,6 +311,19 @@ test('import warns if a group has more members than in the archive', async () =>
     await fs(line)
   for (const line of ['chgrp -R crew v:/crew', 'export v:/crew crew.tar']) await fs(line)
   expect((await machine.run('fs', 'import', 'crew.tar', 'x:/crew')).stderr).toContain('group crew has members')
+})
+
+test('import gives a new top directory all its permissions, and refills an emptied group only with -a', async () => {
+  for (const line of ['mk left', `group left lab ${ANN}`, 'mkdir left:/d', 'chgrp lab left:/d', 'chmod 770 left:/d'])
+    await fs(line)
+  for (const line of ['export left:/d left.tar', 'import left.tar left:/new']) await fs(line)
+  expect(await entryOf('left', '/new')).toMatchObject({ mode: 0o770, group: 'lab' })
+  await fs(`group left lab -${ANN}`)
+  expect((await machine.run('fs', 'import', 'left.tar', 'left:/d')).stderr).toContain('left group lab empty')
+  expect(await fs('group left')).toEqual({ groups: [] })
+  await fs('import -a left.tar left:/d')
+  expect(await fs('group left lab')).toEqual({ members: [ANN] })
+  expect(await entryOf('left', '/d')).toMatchObject({ mode: 0o770, group: 'lab' })
 })
 
 test('chgrp gives the group the rights of others in an ACL that has no entry for it, and keeps the mask', async () => {

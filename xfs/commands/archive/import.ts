@@ -8,7 +8,7 @@ import {
   findJournals,
   inheritAccess,
   initialMode,
-  keptMode,
+  limitedBy,
   metadataChanges,
   moveJournalAside,
   overwriteFile,
@@ -21,7 +21,7 @@ import {
 import { below, namesOf, runConcurrently, TARGET_CHARS_MAX, withoutSlash } from '../../protocol/index.ts'
 import { volumeOrPath } from '../grid-path.ts'
 import { openLocalFile, openStandardInput, READ_BYTES, STDIN } from '../local-file.ts'
-import { Tally } from '../tally.ts'
+import { REPEAT_WITH_ARCHIVE, Tally } from '../tally.ts'
 import { UPLOAD_CONCURRENCY, VolumeTree } from '../trees/index.ts'
 import { decompress } from './compression.ts'
 import { groupIn, metadataOf, systemAttributesOf } from './pax-metadata.ts'
@@ -35,8 +35,18 @@ const NAMES_COUNT_MAX = 1_000
 type Member = Extract<TarEntry, { readonly body: unknown }>
 type Task = () => Promise<void>
 
+export interface ImportOptions {
+  /** Restores permissions even if that widens access to existing entries. */
+  readonly archive?: true
+}
+
 /** Implements `roost fs import`. */
-export async function importArchive(context: CommandContext, file: string, target: string): Promise<void> {
+export async function importArchive(
+  context: CommandContext,
+  file: string,
+  target: string,
+  options: ImportOptions = {},
+): Promise<void> {
   const { volume, path } = volumeOrPath(target)
   const tree = new VolumeTree(context, volume)
   const found = await tree.find(withoutSlash(path))
@@ -44,7 +54,7 @@ export async function importArchive(context: CommandContext, file: string, targe
   const source = file === STDIN ? openStandardInput() : await openLocalFile(file)
   try {
     const entries = pipe(source, decompress, (bytes) => readTar(bytes, file === STDIN ? 'standard input' : file))
-    await new Import(context, tree, withoutSlash(path)).run(entries)
+    await new Import(context, tree, withoutSlash(path), options).run(entries)
   } finally {
     source.destroy()
   }
@@ -55,6 +65,7 @@ class Import {
   readonly #context: CommandContext
   readonly #tree: VolumeTree
   readonly #top: string
+  readonly #widens: boolean
   readonly #tally: Tally
   readonly #failures: Failures
   /** The paths that are known to be real directories, parents first, with the metadata that they get in the end. */
@@ -68,10 +79,11 @@ class Import {
   readonly #memberIds = new Map<string, string | undefined>()
   readonly #ignoredAttributes = new Set<string>()
 
-  constructor(context: CommandContext, tree: VolumeTree, top: string) {
+  constructor(context: CommandContext, tree: VolumeTree, top: string, { archive }: ImportOptions) {
     this.#context = context
     this.#tree = tree
     this.#top = top
+    this.#widens = archive === true
     this.#tally = new Tally(context.output)
     this.#failures = new Failures(this.#tally)
   }
@@ -85,7 +97,7 @@ class Import {
     await this.#finishDirectories()
     if (this.#ignoredAttributes.size > 0)
       this.#tally.warn(`ignored attributes outside the user namespace: ${[...this.#ignoredAttributes].join(', ')}`)
-    this.#tally.end()
+    this.#tally.end(REPEAT_WITH_ARCHIVE)
     this.#failures.requireNone()
   }
 
@@ -99,7 +111,9 @@ class Import {
 
   async *#tasks(entries: AsyncIterable<TarEntry>): AsyncGenerator<Task, void, void> {
     for await (const entry of entries) {
-      if (!this.#directories.has(this.#top)) {
+      // A stand-in for the top directory would limit the permissions that the archive has for it.
+      const isBelowTop = entry.type !== 'global' && (entry.type !== 'directory' || partsOf(entry.path).length > 0)
+      if (isBelowTop && !this.#directories.has(this.#top)) {
         if (!(await this.#tree.find(this.#top))) await this.#tree.makeDirectory(this.#top, 0o755)
         this.#directories.set(this.#top, undefined)
       }
@@ -139,7 +153,7 @@ class Import {
 
   /** Returns the place of a name from the archive, once its parents are real directories and no write to it is pending. */
   async #resolve(name: string): Promise<string> {
-    const names = namesOf(name).filter((part) => part !== '.')
+    const names = partsOf(name)
     if (names.includes('..')) throw unsafe(name, 'the path contains ".."')
     let path = this.#top
     for (const part of names) {
@@ -169,12 +183,27 @@ class Import {
     this.#directories.set(path, this.#limited(source, existing))
   }
 
-  /** Returns the source with a mode that does not widen access to `existing`, unless it brings its own permissions. */
+  /** Returns the source with permissions that do not widen access to `existing`. */
   #limited(source: Described, existing: TreeEntry | undefined): Described {
-    if (!isLimitedBy(source, existing)) return source
-    const mode = keptMode(source, existing)
-    if ((source.mode & ~mode & 0o077) !== 0) this.#tally.keptStricter()
-    return { ...source, mode }
+    if (!isUpdate(source, existing)) return source
+    const isExtended = (source.owner ?? source.members ?? source.defaults) !== undefined
+    const wanted = isExtended ? this.#completed(source, existing) : source
+    if (this.#widens) return wanted
+    const { limited, isStricter } = limitedBy(wanted, existing, { isExtended })
+    if (isStricter) this.#tally.keptStricter()
+    return limited
+  }
+
+  /** An entry that was exported from a volume has all its permissions. Any other takes those that it lacks from `copy`. */
+  #completed(source: Described, copy: TreeEntry): Described {
+    if (source.owner !== undefined) return source
+    return {
+      ...source,
+      owner: copy.owner,
+      group: copy.group,
+      defaults: source.defaults ?? copy.defaults,
+      ...(!source.members && { members: copy.members, mode: this.#tree.modeFor(source, copy) }),
+    }
   }
 
   /** Forgets a directory that a file or link is about to replace, after the writes into it. */
@@ -189,9 +218,15 @@ class Import {
     await this.#vacate(path)
     const existing = await this.#tree.find(path, { isLink: true })
     if (!existing) await this.#tree.makeHardLink(first, path)
-    else if (existing.inode !== (await this.#tree.require(first, { isLink: true })).inode)
-      await replaceEntry(this.#tree, existing, (at) => this.#tree.makeHardLink(first, at))
+    else await this.#replaceByLink(existing, await this.#tree.require(first, { isLink: true }))
     this.#tally.file()
+  }
+
+  async #replaceByLink(existing: TreeEntry, first: TreeEntry): Promise<void> {
+    if (existing.inode === first.inode) return
+    // The link replaces a file that may be closed to more members than the first name is.
+    await this.#setMetadata(this.#limited(first, existing), first)
+    await replaceEntry(this.#tree, existing, (at) => this.#tree.makeHardLink(first.path, at))
   }
 
   async #writeLarge(path: string, source: Described, body: AsyncIterable<Buffer>): Promise<void> {
@@ -209,8 +244,9 @@ class Import {
     const existing = await this.#tree.find(path, { isLink: true })
     const limited = this.#limited(source, existing)
     const create = async (at: string): Promise<void> => {
-      const inherits = at !== path && isLimitedBy(source, existing)
-      const mode = inherits ? 0o600 : initialMode(this.#tree, source, true)
+      const replaces = at !== path && isUpdate(source, existing)
+      const inherits = replaces && limited.owner === undefined
+      const mode = replaces ? 0o600 : initialMode(this.#tree, source, true)
       const copy = await (type === 'link'
         ? this.#tree.makeLink(at, target)
         : this.#tree.write(at, bytes, { ...source, mode }).then((entry) => this.#tally.written(entry)))
@@ -225,15 +261,9 @@ class Import {
     this.#tally.file()
   }
 
-  /** An entry that was exported from a volume is restored exactly. Any other keeps the group and ACL that it inherits. */
   async #setMetadata(source: Described, copy: TreeEntry): Promise<void> {
     const isExtended = (source.owner ?? source.attributes ?? source.members ?? source.defaults) !== undefined
-    const inherited = source.owner === undefined && {
-      group: copy.group,
-      defaults: source.defaults ?? copy.defaults,
-      ...(!source.members && { members: copy.members, mode: this.#tree.modeFor(source, copy) }),
-    }
-    const changes = metadataChanges(this.#tree, { ...source, ...inherited }, copy, isExtended)
+    const changes = metadataChanges(this.#tree, this.#completed(source, copy), copy, isExtended)
     if (changes) await this.#tree.setMetadata(copy, changes)
   }
 
@@ -285,6 +315,13 @@ class Import {
         )
       return
     }
+    // A group ends with its last member, but its entries keep the name.
+    if (!this.#widens)
+      for await (const { found } of grid.search({ volume, path: '/' }, `group == "${group.name}"`))
+        if (found.length > 0)
+          return this.#tally.warn(
+            `left group ${group.name} empty, because entries in volume ${volume} have it; to restore its members, run this again with -a`,
+          )
     await grid
       .send(volume, 'PATCH', `/volumes/${volume}/groups/${group.name}`, { given: group.members })
       .catch((cause: unknown) => {
@@ -300,6 +337,10 @@ function unsafe(name: string, reason: string): RoostError {
   return new RoostError('EINVAL', `${name}: ${reason}`, { hint: 'list the archive with `tar tvf`' })
 }
 
-function isLimitedBy({ type, owner, members }: Described, existing: TreeEntry | undefined): existing is TreeEntry {
-  return type !== 'link' && existing?.type === type && (owner ?? members) === undefined
+function partsOf(name: string): string[] {
+  return namesOf(name).filter((part) => part !== '.')
+}
+
+function isUpdate({ type }: Described, existing: TreeEntry | undefined): existing is TreeEntry {
+  return type !== 'link' && existing?.type === type
 }

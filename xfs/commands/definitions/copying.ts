@@ -95,7 +95,8 @@ export function registerMirroring(fs: Command, context: CommandContext): void {
     .description('unpack a tar archive into a volume, replacing files with the same names')
     .argument('<file>', 'archive to read, which may be compressed; "-" for standard input')
     .argument('<destination>', `volume name or ${PATH}`)
-    .action(async (file: string, target: string) =>
-      (await import('../archive/index.ts')).importArchive(context, file, target),
+    .option('-a, --archive', 'restore permissions even if that opens existing entries to more members')
+    .action(async (file: string, target: string, options: { archive?: true }) =>
+      (await import('../archive/index.ts')).importArchive(context, file, target, options),
     )
 }
