@@ -17,8 +17,12 @@ key_file, directory, output = map(Path, sys.argv[1:])
 volume_key = base64.urlsafe_b64decode(key_file.read_text().strip() + "=")
 piece_key = hmac.digest(volume_key, b"roost/xfs/piece/1", "sha256")
 
+# An empty file has nothing to encrypt, so the bundle has it as it is.
+is_empty = directory.is_file() and directory.stat().st_size == 0
+size = 0 if is_empty else int((directory / "size").read_text())
+
 with output.open("xb") as file:
-    file.truncate(int((directory / "size").read_text()))
+    file.truncate(size)
     for chunk in directory.glob("*-*"):
         offset, length = map(int, chunk.name.split("-"))
         stored = chunk.read_bytes()

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
+import { posix } from 'node:path'
 import { encodeHeader, END_OF_ARCHIVE, paddingOf, type TarHeader } from '../../commands/archive/index.ts'
 import { OBJECT_BYTES_MAX, type ArchiveEntry } from '../../protocol/index.ts'
 import { objectHash } from '../../store/index.ts'
@@ -57,17 +58,13 @@ export class BundleWriter {
     else await this.#addHeader({ ...entry, path, sizeBytes: 0 })
   }
 
-  /** Adds another name of a file that is in this bundle. Tar cannot link the directories of encrypted files. */
+  /** Adds another name of a file that is in this bundle. An encrypted file is a directory, so it gets a symbolic link. */
   async addHardLink(entry: ArchiveEntry, firstPath: string): Promise<void> {
     const { name, isEncrypted } = this.#volume
-    if (isEncrypted) return
-    await this.#addHeader({
-      ...entry,
-      type: 'hard-link',
-      path: name + entry.path,
-      target: name + firstPath,
-      sizeBytes: 0,
-    })
+    const link = isEncrypted
+      ? ({ type: 'link', target: posix.relative(posix.dirname(entry.path), firstPath) } as const)
+      : ({ type: 'hard-link', target: name + firstPath } as const)
+    await this.#addHeader({ ...entry, ...link, path: name + entry.path, sizeBytes: 0 })
   }
 
   /** Adds a file. If that fails, the bundle is as it was before. */

@@ -106,13 +106,17 @@ describe.skipIf(!hasCondaPackages('garage', 'rclone', 'cryptography') || !canMou
 
   test('archives an encrypted volume as ciphertext, which the example decrypts', async () => {
     await machine.json('fs', 'mk', 'vault', '--encrypted')
-    await machine.json('fs', 'put', 'tree/large', 'vault:/')
+    await machine.json('fs', 'put', 'tree/large', 'tree/nothing', 'vault:/')
+    await machine.json('fs', 'mkdir', 'vault:/sub')
+    await machine.json('fs', 'ln', 'vault:/large', 'vault:/sub/twin')
     await machine.json('fs', 'archive', '--free', 'vault:/')
     await unpack('vault')
     const [bundle] = readdirSync(local('vault-bundles')).filter((name) => name.endsWith('.tar'))
     expect(readFileSync(local(`vault-bundles/${bundle}`)).includes(large.subarray(0, 32))).toBe(false)
     writeFileSync(local('vault.key'), (await machine.run('fs', 'key', 'vault')).stdout)
-    await sh(`${join(CONDA_BIN, 'python')} ${DECRYPT} vault.key vault-bundles/vault/large plain; cmp plain tree/large`)
+    for (const [name, original] of Object.entries({ large: 'large', 'sub/twin': 'large', nothing: 'nothing' }))
+      await sh(`${join(CONDA_BIN, 'python')} ${DECRYPT} vault.key vault-bundles/vault/${name} plain
+        cmp plain tree/${original}; rm plain`)
     await machine.json('fs', 'recall', 'vault:/large')
     await machine.json('fs', 'get', 'vault:/large', 'recalled')
     expect(await sh('cmp recalled tree/large')).toBe('')
