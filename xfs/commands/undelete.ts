@@ -37,6 +37,7 @@ export async function undelete(context: CommandContext, text: string, options: U
     context,
     to ?? location,
     await new GridFiles(context).send(volume, 'POST', `/volumes/${volume}/undelete`, request),
+    options,
   )
 }
 
@@ -66,13 +67,17 @@ export async function purge(context: CommandContext, text: string, { id, recursi
   )
 }
 
-function report({ output }: CommandContext, location: GridPath, result: Undeleted): void {
+function report({ output }: CommandContext, location: GridPath, result: Undeleted, options: UndeleteOptions): void {
   const { restoredCount, movedAside, failures, otherCount, mayBeIncomplete } = result
   const shown = (path: string): string => nameText(textOf({ ...location, path }))
   for (const { path, to } of movedAside) output.line(`kept the current ${shown(path)} as ${shown(to)}`)
   output.line(`restored ${countText(restoredCount, 'entry', 'entries')} at ${shown(location.path)}`)
-  if (otherCount > 0)
-    output.progress(`the trash has ${countText(otherCount, 'other path')} there; see --list, --since and --overwritten`)
+  if (otherCount > 0) {
+    const unrestored = options.overwritten
+      ? ''
+      : '; overwritten files keep their new contents unless you add --overwritten'
+    output.progress(`the trash has ${countText(otherCount, 'other path')} there (see --list and --since)${unrestored}`)
+  }
   if (mayBeIncomplete)
     output.progress('files may be missing: some that were deleted at about that time have left the trash', 'warning')
   const [first, ...others] = failures.map(({ path, code }) =>
