@@ -1,7 +1,7 @@
 export type { Change, CopyRules } from './copy-rules.ts'
 export { Failures } from './failures.ts'
 export { compileFilter, type FilterRule } from './filter.ts'
-export { groupRightsOf, limitedBy } from './narrowing.ts'
+export { groupRightsOf, limitedBy, staysReadable } from './narrowing.ts'
 export { decodeName, displayName, encodeName, requireUtf8 } from './raw-names.ts'
 export {
   inheritAccess,

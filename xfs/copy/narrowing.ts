@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { commonMode } from '../protocol/index.ts'
+import type { FileMetadata } from '../service/trees/index.ts'
 import type { CopyRules } from './copy-rules.ts'
 import type { Described } from './replace.ts'
 import { keptMode, type TreeEntry } from './tree.ts'
@@ -50,7 +51,8 @@ function narrowedTo<Source extends Described>(source: Source, existing: TreeEntr
 
 /**
  * Returns the mode for a copy that does not get its source's group and ACL. The rights that were meant for those do not
- * pass to others, unless the `existing` entry has them already. A new entry inherits from `directory`.
+ * pass to another group, unless the `existing` entry has them already, and those whom they shut out stay out. A new
+ * entry inherits from `directory`.
  */
 export function modeWithoutLists(source: TreeEntry, existing?: TreeEntry, directory?: TreeEntry): number {
   const { group, members } = existing ?? { group: directory?.group, members: directory?.defaults?.members }
@@ -58,7 +60,12 @@ export function modeWithoutLists(source: TreeEntry, existing?: TreeEntry, direct
   if (isSame) return source.mode
   // The group bits mean nothing without a group or an ACL.
   const unused = group === undefined && !hasAcl({ members }) ? 0o070 : 0
-  return commonMode(source.mode, source.members) | (source.mode & (unused | (existing?.mode ?? 0)))
+  return commonMode(source.mode, source.members) | (source.mode & (unused | (existing?.mode ?? 0)) & 0o070)
+}
+
+/** Reports whether an entry is readable by members whom a refused change of its mode would have shut out. */
+export function staysReadable(entry: Pick<Rights, 'mode'>, { mode = entry.mode }: FileMetadata): boolean {
+  return (entry.mode & ~mode & 0o044) !== 0
 }
 
 /** Returns the rights of the members of an entry's group who are not named in its ACL. */

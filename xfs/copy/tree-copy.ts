@@ -4,7 +4,7 @@ import { below, databaseOfJournal, HardLinks, runConcurrently } from '../protoco
 import type { CopyRules } from './copy-rules.ts'
 import { Deletion } from './deletion.ts'
 import { MountOverlap } from './mount-overlap.ts'
-import { hasSamePermissions, limitedBy, modeWithoutLists } from './narrowing.ts'
+import { hasSamePermissions, limitedBy, modeWithoutLists, staysReadable } from './narrowing.ts'
 import { requireUtf8 } from './raw-names.ts'
 import {
   inheritAccess,
@@ -186,7 +186,7 @@ export class TreeCopy {
 
   async #open(item: Item): Promise<OpenDirectory> {
     const { source, path, existing, parent, isNamed } = item
-    const { isDryRun, isExtended = false } = this.#rules
+    const { isDryRun, isExtended = false, isMove, tally } = this.#rules
     const limited = this.#limited(item, { isReported: true })
     let copy = existing?.type === 'directory' ? existing : undefined
     if (!copy) {
@@ -200,13 +200,20 @@ export class TreeCopy {
       this.#rules.onChange?.(existing ? 'update' : 'create', item.relative, source)
     }
     if (parent) parent.pendingCount++
-    return { ...item, source: limited, copy, pendingCount: 1 }
+    const opened: OpenDirectory = { ...item, source: limited, copy, pendingCount: 1 }
+    if (isMove && isExtended && !hasSamePermissions(source, limited)) {
+      opened.isIncomplete = true
+      tally.warn(
+        `${this.#to.describe(path)} is not opened to more members, so the emptied source stays; ` +
+          '`roost fs cp -a` copies its permissions',
+      )
+    }
+    return opened
   }
 
-  /** Whether modes are mirrored from one volume to another, or within one, without their groups and ACLs. */
+  /** Whether modes are copied from one volume to another, or within one, without their groups and ACLs. */
   get #dropsLists(): boolean {
-    const { isMirror = false, isExtended } = this.#rules
-    return isMirror && !isExtended && this.#copier.from.volume !== undefined && this.#to.volume !== undefined
+    return !this.#rules.isExtended && this.#copier.from.volume !== undefined && this.#to.volume !== undefined
   }
 
   /** Returns the entry of a volume whose permissions limit those of the copy, if there is one. */
@@ -217,7 +224,7 @@ export class TreeCopy {
 
   /** Returns the source with the permissions that its copy may have. */
   #limited(item: Item, { isReported = false } = {}): TreeEntry {
-    const { isExtended, widens = isExtended, tally } = this.#rules
+    const { isExtended, isMove, widens = isExtended, tally } = this.#rules
     const limit = this.#limitOf(item)
     let { source } = item
     if (this.#dropsLists && source.type !== 'link') {
@@ -225,7 +232,8 @@ export class TreeCopy {
       if (isReported && mode !== source.mode) tally.lostLists?.()
       source = { ...source, mode }
     }
-    if (!limit || widens) return source
+    // A moved file takes the place of the old one, as after a rename. A directory keeps its other entries.
+    if (!limit || widens || (isExtended && isMove && source.type === 'file')) return source
     const { limited, isStricter } = limitedBy(source, limit, this.#rules)
     if (isReported && isStricter) tally.keptStricter?.()
     return limited
@@ -405,8 +413,12 @@ export class TreeCopy {
     const changes = metadataChanges(this.#to, source, copy, isExtended)
     if (changes && !isDryRun)
       await this.#to.setMetadata(copy, changes).catch((thrown: unknown) => {
-        if (isMirror || !isRefusedMetadata(thrown)) throw thrown
-        tally.warn(`could not set the mode and time of ${this.#to.describe(copy.path)}: permission denied`)
+        if (!isRefusedMetadata(thrown)) throw thrown
+        const path = this.#to.describe(copy.path)
+        if (this.#to.volume !== undefined && staysReadable(copy, changes))
+          tally.warn(`other members can read ${path}, unlike its source: only its owner can change its mode`)
+        else if (!isMirror) tally.warn(`could not set the mode and time of ${path}: permission denied`)
+        if (isMirror) throw thrown
       })
     return changes !== undefined
   }

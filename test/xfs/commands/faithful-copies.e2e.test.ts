@@ -295,6 +295,36 @@ test.each(['sync', 'sync -a'])('%s does not hand the rights of one group to anot
   }
 })
 
+test.each([
+  ['cp -r', 'v'],
+  ['cp -r', 'x'],
+  ['sync', 'v'],
+])('%s into %s does not open a copy to those whom its source shuts out', async (command, volume) => {
+  const name = `denied-${command.slice(0, 2)}-${volume}`
+  const [from, to] = [`v:/${name}`, `${volume}:/${name}-copy`]
+  for (const line of [`group v pi ${ANN}`, `group ${volume} lab ${ANN}`, `mkdir -p ${from}/d/sub ${to}/d`])
+    await fs(line)
+  await fs(`touch ${from}/d/acl ${from}/d/over ${from}/d/open ${from}/d/sub/group ${to}/d/over`)
+  await fs(`acl ${from}/d/acl user:${ANN}:-`)
+  await fs(`acl ${from}/d/over user:${ANN}:-`)
+  for (const line of [`chgrp pi ${from}/d/sub/group`, `chmod 640 ${from}/d/sub/group`, `chgrp -R lab ${to}`])
+    await fs(line)
+  await fs(`${command} ${from}/d ${to}`)
+  for (const [path, mode] of Object.entries({ acl: 0o600, over: 0o600, open: 0o644, 'sub/group': 0o600 }))
+    expect(await entryOf(volume, `/${name}-copy/d/${path}`)).toMatchObject({ mode })
+})
+
+test('mv does not open a directory that it merges into, and keeps the emptied source', async () => {
+  for (const line of ['mkdir v:/merged w:/merged', 'touch v:/merged/new w:/merged/old', 'chmod 700 w:/merged'])
+    await fs(line)
+  await fs(`acl w:/merged default:user:${ANN}:-`)
+  const { defaults } = await entryOf('w', '/merged')
+  await expect(fs('mv v:/merged w:/')).rejects.toThrow('/merged is not opened to more members')
+  expect(await entryOf('w', '/merged')).toMatchObject({ mode: 0o700, defaults })
+  expect(await entryOf('w', '/merged/new')).toMatchObject({ type: 'file' })
+  await fs('rmdir v:/merged')
+})
+
 test.each(['mv', 'cp -a'])('%s does not give a file to a group that has other members', async (command) => {
   const { owner } = await entryOf('v', '/')
   for (const line of [`group v team ${owner}`, `group w team ${ANN}`, 'touch v:/team', 'chgrp team v:/team'])
@@ -320,6 +350,8 @@ test('import gives a new top directory all its permissions, and refills an empti
   expect(await entryOf('left', '/new')).toMatchObject({ mode: 0o770, group: 'lab' })
   await fs(`group left lab -${ANN}`)
   expect((await machine.run('fs', 'import', 'left.tar', 'left:/d')).stderr).toContain('left group lab empty')
+  for (const line of [`group v lab ${ANN}`, 'touch v:/refill', 'chgrp lab v:/refill']) await fs(line)
+  await expect(fs('mv v:/refill left:/')).rejects.toThrow('group lab is empty')
   expect(await fs('group left')).toEqual({ groups: [] })
   await fs('import -a left.tar left:/d')
   expect(await fs('group left lab')).toEqual({ members: [ANN] })
@@ -354,6 +386,15 @@ test.each([
     movedAside: [{ path: `/${top}/d`, to: `/${top}/d.replaced` }],
   })
   expect((await machine.run('fs', 'cat', `x:/${top}/d/e/f`)).stdout).toBe('old\n')
+})
+
+test('undelete says how to bring back what a wrong sync has overwritten', async () => {
+  sh('mkdir right wrong; echo right | tee right/both right/gone; echo mistake >wrong/both')
+  for (const from of ['right/', 'wrong/']) await fs(`sync --delete ${from} x:/mistaken`)
+  expect((await machine.run('fs', 'undelete', 'x:/mistaken')).stderr).toMatch(/keep their new contents.*--overwritten/)
+  await fs('undelete x:/mistaken --overwritten --since 1h')
+  await fs('sync x:/mistaken .')
+  expect(sh('cd mistaken; grep . both both.replaced gone')).toBe('both:right\nboth.replaced:mistake\ngone:right\n')
 })
 
 test('a default ACL does not make files executable', async () => {

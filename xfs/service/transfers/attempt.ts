@@ -40,11 +40,22 @@ export async function attempt(record: Readonly<TransferRecord>, context: Attempt
     const { isRecursive, isMove = false, isArchive = false, isForced = false, beginningsCount } = record
     const isThere = async (site: Site, location: TransferLocation) =>
       (await site.lookup(pathOf(location), { isLink: true })) !== undefined
+    const isResumed = beginningsCount > 1
     // The move had finished, but the daemon stopped before recording that.
-    if (isMove && beginningsCount > 1 && !(await isThere(from, record.from)) && (await isThere(to, record.to))) return
+    if (isMove && isResumed && !(await isThere(from, record.from)) && (await isThere(to, record.to))) return
     // A web server has no entries to inspect or replace: a PUT is all that it takes.
     const isNameDerived = record.isNameDerived === true && schemeOf(record.to) !== 'web'
-    const options = { isRecursive, isMove, isArchive, isForced, isNameDerived, temporaryPath, progress, signal }
+    const options = {
+      isRecursive,
+      isMove,
+      isArchive,
+      isResumed,
+      isForced,
+      isNameDerived,
+      temporaryPath,
+      progress,
+      signal,
+    }
     try {
       await copy(toEndpoint(from, record.from), toEndpoint(to, record.to), options)
     } catch (thrown) {

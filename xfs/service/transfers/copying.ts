@@ -29,6 +29,8 @@ export interface CopyOptions {
   readonly isMove: boolean
   /** Between volumes, also copies owners, groups, attributes and ACLs. A move always does. */
   readonly isArchive?: boolean
+  /** Whether an earlier attempt may have left directories that do not have their permissions yet. */
+  readonly isResumed?: boolean
   /** Lets a file or link replace a directory that is not empty. */
   readonly isForced: boolean
   /** Whether the destination's name was taken from the source. If so, a link with that name is replaced. */
@@ -41,7 +43,7 @@ export interface CopyOptions {
 
 /** Copies a file or a directory tree. Each file is written atomically. Entries that fail are reported at the end. */
 export async function copy(from: Endpoint, to: Endpoint, options: CopyOptions): Promise<void> {
-  const { signal, progress, isRecursive, isMove, isArchive = false, isForced } = options
+  const { signal, progress, isRecursive, isMove, isArchive = false, isResumed = false, isForced } = options
   const trees = { from: new SiteTree(from.site, signal), to: new SiteTree(to.site, signal) }
   // Moving a link moves the link itself, and must not empty its target.
   const source = await trees.from.find(from.path, { isLink: isMove })
@@ -58,6 +60,7 @@ export async function copy(from: Endpoint, to: Endpoint, options: CopyOptions): 
     isMove,
     isExtended,
     isMirror: isExtended,
+    widens: isExtended && (isArchive || isResumed),
     // A web server cannot say which files it has.
     keepsJournals: to.site instanceof WebSite,
     failures,
@@ -96,10 +99,12 @@ function siteCopier(
     concurrency: to.site.concurrency,
     async inspect(source) {
       signal.throwIfAborted()
-      const extended =
-        options.isExtended && from.site instanceof VolumeSite && to.site instanceof VolumeSite
-          ? await to.site.adoptMetadata(from.site, source.path, source.type === 'link')
-          : undefined
+      const isLink = source.type === 'link'
+      const extended = !(from.site instanceof VolumeSite && to.site instanceof VolumeSite)
+        ? undefined
+        : options.isExtended
+          ? await to.site.adoptMetadata(from.site, source.path, isLink)
+          : { members: (await from.site.lookup(source.path, { isLink }))?.members }
       const linksCount = to.site.makeHardLink && source.type === 'file' ? source.linksCount : 1
       return from.withTarget({ ...source, ...extended, linksCount })
     },

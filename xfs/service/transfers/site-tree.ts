@@ -1,5 +1,5 @@
 import { asRoostError } from '../../../overlay/index.ts'
-import { displayName, temporaryBeside, type Tree, type TreeEntry } from '../../copy/index.ts'
+import { displayName, staysReadable, temporaryBeside, type Tree, type TreeEntry } from '../../copy/index.ts'
 import { below, safeName } from '../../protocol/index.ts'
 import type { FileMetadata } from '../trees/index.ts'
 import type { Site, SiteEntry } from './sites/index.ts'
@@ -45,7 +45,9 @@ export class SiteTree implements Tree {
 
   async makeDirectory(path: string, mode: number): Promise<TreeEntry> {
     await this.site.makeDirectory(path, mode)
-    return createdEntry(path, 'directory')
+    // What its entries will inherit limits their modes.
+    const { group, defaults } = (this.volume === undefined ? undefined : await this.site.lookup(path)) ?? {}
+    return { ...createdEntry(path, 'directory'), group, defaults }
   }
 
   async makeLink(path: string, target: string): Promise<TreeEntry> {
@@ -69,9 +71,11 @@ export class SiteTree implements Tree {
   async setMetadata({ path, type }: Located, metadata: FileMetadata): Promise<void> {
     // A web server has no metadata to copy.
     if (metadata.modifiedMs === UNKNOWN) return
-    await this.site.setMetadata?.(path, { type, ...metadata }).catch((thrown: unknown) => {
+    await this.site.setMetadata?.(path, { type, ...metadata }).catch(async (thrown: unknown) => {
       // An existing entry may belong to someone else, and then keeps its mode.
       if (metadata.extended || !['EPERM', 'EACCES'].includes(asRoostError(thrown).code)) throw thrown
+      const kept = this.volume === undefined ? undefined : await this.site.lookup(path)
+      if (kept && staysReadable(kept, metadata)) throw thrown
     })
   }
 
@@ -97,6 +101,20 @@ export function createdEntry(path: string, type: TreeEntry['type']): TreeEntry {
 
 function toTreeEntry(path: string, entry: SiteEntry & { readonly name?: string }): TreeEntry {
   const { name = '', type, mode, modifiedMs = UNKNOWN, inode = path, version = 0, linksCount = 1 } = entry
-  const { owner, group, members } = entry
-  return { path, name, type, mode, modifiedMs, inode, version, linksCount, sizeBytes: UNKNOWN, owner, group, members }
+  const { owner, group, members, defaults } = entry
+  return {
+    path,
+    name,
+    type,
+    mode,
+    modifiedMs,
+    inode,
+    version,
+    linksCount,
+    sizeBytes: UNKNOWN,
+    owner,
+    group,
+    members,
+    defaults,
+  }
 }

@@ -6,10 +6,11 @@ export interface SiteEntry {
   readonly type: 'file' | 'directory' | 'link' | 'special'
   /** The permission bits. */
   readonly mode: number
-  /** Only volumes report the owner, the group and the ACL. */
+  /** Only volumes report the owner, the group and the ACLs. Listings leave out the ACLs. */
   readonly owner?: string | undefined
   readonly group?: string | undefined
   readonly members?: Record<string, number> | undefined
+  readonly defaults?: { readonly mode: number; readonly members: Record<string, number> } | undefined
   readonly modifiedMs?: number | undefined
   /** Equal for all hard links to a file, if the site reveals them. */
   readonly inode?: number | string

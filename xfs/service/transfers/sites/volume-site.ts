@@ -134,6 +134,19 @@ export class VolumeSite implements Site {
   }
 
   async #createGroup(name: string, members: readonly string[]): Promise<void> {
+    // A group ends with its last member, but its entries keep the name.
+    for (let after: string | undefined = ''; after !== undefined;) {
+      const page = await this.#files.find(this.volume, { path: '/', where: `group == "${name}"`, after }, this.#member)
+      if (page.found.length > 0)
+        throw new RoostError(
+          'EPERM',
+          `group ${name} is empty in volume ${this.volume}, and its entries would open to new members`,
+          {
+            hint: 'add the members with `roost fs group`, or choose another group first with `roost fs chgrp`',
+          },
+        )
+      after = page.next
+    }
     await this.#session
       .execute('done', { type: 'set-group', name, given: members, gone: [] })
       .catch((cause: unknown) => {
