@@ -48,6 +48,8 @@ export interface ReadOptions extends Invocation {
   readonly overrides?: JobFields
   /** Arguments for the job's script or program. */
   readonly args?: readonly string[]
+  /** For a rerun: the job that it repeats, whose variables take precedence over the submitter's. */
+  readonly original?: Pick<JobDescription, 'env' | 'secrets' | 'run'> | undefined
 }
 
 /** Reads a file that a job file refers to by relative path. Returns its display name and contents. */

@@ -9,6 +9,7 @@ import {
   malformedJob,
   readDescription,
   STAGE_COUNT_MAX,
+  type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
 import { checkEnvironment, checkInputs, expandItems, inputsOf, type ItemList } from '../../client/index.ts'
@@ -28,13 +29,15 @@ export interface FileOptions extends JobOptions, SbatchFlags, StagingOptions {
 
 /**
  * Reads a job file, applies the command line, and checks each job and its local files. Paths in the file are relative
- * to it, and paths in options to the current directory. `known` replaces the items of `each`.
+ * to it, and paths in options to the current directory. `known` replaces the items of `each`, and `original` is the job
+ * that a rerun repeats.
  */
 export async function planFile(
   context: CommandContext,
   file: string,
   options: FileOptions,
   known?: ItemList,
+  original?: JobDescription,
 ): Promise<ReadonlyMap<JobText, Plan>> {
   if (file === '-' && (options.eachLine ?? options.eachRow) === '-')
     throw new RoostError('USAGE', 'the job file and its items cannot both be standard input')
@@ -50,6 +53,7 @@ export async function planFile(
     args,
     sbatch,
     wrap,
+    original,
     uriMap: uriMapOf(options),
   })
   if (

@@ -74,6 +74,7 @@ export async function submitAndRemember(context: CommandContext, plan: Plan): Pr
     ...plan,
     onSigned(description, inputs) {
       digest = digestOf(description, inputs)
+      plan.onSigned?.(description, inputs)
     },
   })
   if (plan.recipe) writeHistory(context, submitted.id, plan.recipe)

@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { confirmCommand } from '../../../lib/terminal/index.ts'
 import {
   canContinue,
   isFinal,
+  isInstalledEnvironment,
   mergeFields,
   readDescription,
   sandboxFileOf,
@@ -129,7 +130,13 @@ export async function planRerun(
   const current = continued.raw === linked ? continued : await withoutChangedResults(context, continued)
   const plan = { ...unlinked, raw: current.raw as JobFields }
   warnAboutDestination(context, past, { failed, plan })
-  return { plan, isRecorded: Boolean(base.recipe ?? recipe) || wasSignedHere(context, past) }
+  const { envFrom } = readDescription(plan.raw)
+  const isCapturedAgain = envFrom && isInstalledEnvironment(envFrom.file) && overrides.envFrom === undefined
+  const onSigned = (signed: Plain): void => warnAboutEnvironment(context, past, signed)
+  return {
+    plan: isCapturedAgain ? { ...plan, onSigned } : plan,
+    isRecorded: Boolean(base.recipe ?? recipe) || wasSignedHere(context, past),
+  }
 }
 
 /** Returns the job's command line if its files are still here. Otherwise says that the stored ones are used. */
@@ -201,7 +208,7 @@ async function planFromFiles(
   process.chdir(directory)
   if ('words' in source) return planCommand(source.words, options, items)
   const { file, position, modifiedMs } = source
-  const jobs = [...(await planFile(context, file, options, items))]
+  const jobs = [...(await planFile(context, file, options, items, past.description))]
   const hasChanged = (modifiedMsOf(file) ?? 0) !== modifiedMs
   const named = jobs.filter(([job]) => job.description.name === past.description.name)
   const isSingle = jobs.length === 1 && position === 0
@@ -253,11 +260,25 @@ function warnAboutDestination(
     )
 }
 
-/** Adds options to those of the first run. Repeatable ones accumulate. */
+/** Warns if the installed environment is not the one that the first run captured. Its hash is known only when signing. */
+function warnAboutEnvironment({ output }: CommandContext, { id, description }: PastJob, signed: Plain): void {
+  if (readDescription(signed).envFrom?.sha256 !== description.envFrom?.sha256)
+    output.progress(
+      `the captured environment differs from that of job ${shortId(id)}, and the new one is used; --same repeats the original`,
+      'warning',
+    )
+}
+
+/** Adds options to those of the first run. Repeatable ones accumulate, with the added values last. */
 function combined(first: JobOptions, added: JobOptions): JobOptions {
   const entries = Object.entries(added).map(([name, value]: [string, unknown]) => {
     const before = first[name as keyof JobOptions]
-    return [name, Array.isArray(before) && Array.isArray(value) ? [...new Set([...before, ...value])] : value]
+    return [
+      name,
+      Array.isArray(before) && Array.isArray(value)
+        ? [...before.filter((one) => !value.includes(one)), ...value]
+        : value,
+    ]
   })
   return { ...first, ...(Object.fromEntries(entries) as JobOptions) }
 }

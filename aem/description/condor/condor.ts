@@ -163,13 +163,14 @@ function translate(
 }
 
 /** Reads `getenv`: a boolean, or names that may contain `*` or start with `!`. */
-function selectedVariables(value: string, { env = {} }: ReadOptions): Parameters<typeof exportVariables>[1] {
+function selectedVariables(value: string, { env = {}, original }: ReadOptions): Parameters<typeof exportVariables>[1] {
   const patterns = value.toLowerCase().split(/[\s,;]+/)
   const matches = (name: string, isNegated: boolean): boolean =>
     patterns.some(
       (one) => one.startsWith('!') === isNegated && posix.matchesGlob(name.toLowerCase(), one.replace('!', '')),
     )
-  const names = Object.keys(env).filter((name) => matches(name, false) && !matches(name, true))
+  const known = new Set([...Object.keys({ ...env, ...original?.env }), ...(original?.secrets ?? [])])
+  const names = [...known].filter((name) => matches(name, false) && !matches(name, true))
   return { all: /^(true|yes|t|1|\*)$/i.test(value), names: value === '*' ? [] : names, values: {} }
 }
 

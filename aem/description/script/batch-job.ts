@@ -38,7 +38,7 @@ export function setBatchJob(
   if (batch.exported) exportVariables(draft, batch.exported, invocation, batch.exported.origin, text)
   const before: string[] = []
   const paths = enterDirectory(draft, batch, invocation, before)
-  before.push(...mapVariables(draft, invocation, paths), ...batch.before)
+  before.push(...mapVariables(draft, invocation, paths, batch.exported?.origin ?? origin), ...batch.before)
   const scriptPath = posix.resolve(invocation.directory ?? '/', scriptFile)
   // `$0` is a temporary copy, so scripts ask `scontrol show job` where they are.
   if (invocation.files?.isFile(scriptPath)) before.push(`export ROOST_SCRIPT=${shellWord(paths.map(scriptPath))}`)
@@ -85,7 +85,12 @@ function enterDirectory(draft: Draft, { chdir }: Batch, invocation: ReadOptions,
 }
 
 /** Returns commands that map the paths in the job's variables, and that add the job's PATH to the node's. */
-function mapVariables(draft: Draft, { overrides }: ReadOptions, paths: FolderPaths): string[] {
+function mapVariables(
+  draft: Draft,
+  { overrides, original }: ReadOptions,
+  paths: FolderPaths,
+  origin: Origin,
+): string[] {
   const { PATH: path, ...others } = (draft.get(['env']) ?? {}) as Fields
   const overridden = (overrides?.['env'] ?? {}) as Fields
   const commands = Object.entries({ ...others, ...overridden }).flatMap(([name, value]) => {
@@ -95,7 +100,10 @@ function mapVariables(draft: Draft, { overrides }: ReadOptions, paths: FolderPat
   if (typeof path !== 'string' || 'PATH' in overridden) return commands
   draft.setDefault(['env'], others)
   // The first entry holds roost's srun and mpirun, which must hide those of an installed Slurm. `env-from` comes next.
-  return [...commands, `PATH="\${PATH%%:*}\${ROOST_ENV:+:$ROOST_ENV/bin}":${shellWord(paths.map(path))}:"\${PATH#*:}"`]
+  const setPath = `PATH="\${PATH%%:*}\${ROOST_ENV:+:$ROOST_ENV/bin}":${shellWord(paths.map(path))}:"\${PATH#*:}"`
+  if (original && ![original.run].flat().some((word) => word.includes(setPath)))
+    draft.note(origin, "using this shell's PATH, which is not the original job's; --same repeats the original")
+  return [...commands, setPath]
 }
 
 interface StreamContext {

@@ -47,7 +47,7 @@ const SECRET_VALUES = [
 /**
  * Adds the submitter's variables to a job, and notes which are sent. A variable that looks like a credential is sent
  * only if the request names it or `code` reads it, and then as a secret. Call it once the job's own `env` and `secrets`
- * are set, which it keeps.
+ * are set, which it keeps. A rerun gets the original job's values, and throws `USAGE` if it lacks one of its secrets.
  */
 export function exportVariables(
   draft: Draft,
@@ -55,6 +55,42 @@ export function exportVariables(
   invocation: ReadOptions,
   origin: Origin,
   code = '',
+): void {
+  const { env, original, overrides = {} } = invocation
+  if (!env || !original) return addVariables(draft, request, invocation, origin, code)
+  const given = new Set([...variablesOf((field) => draft.get([field])), ...variablesOf((field) => overrides[field])])
+  const isInherited = (name: string): boolean => !given.has(name) && !Object.hasOwn(request.values, name)
+  const { secrets = [] } = original
+  const missing = secrets.find(
+    (name) => isInherited(name) && env[name] === undefined && (request.all || request.names.includes(name)),
+  )
+  if (missing !== undefined)
+    throw draft.fault(origin, `the original job got ${missing} as a secret, and it is not set now`, {
+      code: 'USAGE',
+      hint: `export it again, or add \`--env ${missing}=\` to run without it`,
+    })
+  const kept = new Map(Object.entries(original.env).filter(([name]) => isInherited(name)))
+  addVariables(draft, request, { ...invocation, env: { ...env, ...Object.fromEntries(kept) } }, origin, code)
+  const exported = variablesOf((field) => draft.get([field])).filter(isInherited)
+  const changed = exported.filter((name) => kept.has(name) && env[name] !== undefined && env[name] !== kept.get(name))
+  // A batch script has its PATH in its command.
+  const added = exported.filter((name) => !kept.has(name) && !secrets.includes(name) && name !== 'PATH')
+  if (changed.length > 0)
+    draft.note(origin, `using the original job's ${namesText(changed)}, not this shell's; --env NAME=VALUE overrides`)
+  if (added.length > 0) draft.note(origin, `also exporting ${namesText(added)}, which the original job did not have`)
+}
+
+/** Lists the names in a job's `env` and `secrets`. */
+function variablesOf(fieldOf: (field: string) => unknown): string[] {
+  return [...Object.keys(fieldOf('env') ?? {}), ...[fieldOf('secrets') ?? []].flat().map(String)]
+}
+
+function addVariables(
+  draft: Draft,
+  request: ExportRequest,
+  invocation: ReadOptions,
+  origin: Origin,
+  code: string,
 ): void {
   const { env, overrides = {}, args = [] } = invocation
   const secrets = new Set([draft.get(['secrets']), overrides['secrets']].flat())
@@ -98,10 +134,11 @@ export function exportVariables(
       charsLeft -= chars
     }
   }
-  if (sent.length > 0) draft.inform(`exporting ${countText(sent.length, 'variable')}: ${namesText(sent)}`)
-  if (used.length > 0) draft.inform(`sending as secrets, because the script reads them: ${namesText(used)}`)
+  const nameOf = ({ name }: { readonly name: string }): string => name
+  if (sent.length > 0) draft.inform(`exporting ${countText(sent.length, 'variable')}: ${namesText(sent.map(nameOf))}`)
+  if (used.length > 0) draft.inform(`sending as secrets, because the script reads them: ${namesText(used.map(nameOf))}`)
   if (withheld.length > 0)
-    draft.inform(`not exporting possible credentials: ${namesText(withheld)}; send one with --secret NAME`)
+    draft.inform(`not exporting possible credentials: ${namesText(withheld.map(nameOf))}; send one with --secret NAME`)
 }
 
 /** Recognises `$NAME`, `${NAME`, `((NAME`, and look-ups such as `environ["NAME"]`, `$ENV{NAME}` or `printenv NAME`. */
@@ -115,7 +152,7 @@ function looksSecret(name: string, value: string): boolean {
   return (SECRET_NAMES.test(name) && !isHarmless) || SECRET_VALUES.some((pattern) => pattern.test(value))
 }
 
-function namesText(variables: readonly { readonly name: string }[]): string {
-  const shown = variables.slice(0, NAMES_SHOWN_MAX).map(({ name }) => name)
+function namesText(variables: readonly string[]): string {
+  const shown = variables.slice(0, NAMES_SHOWN_MAX)
   return shown.join(', ') + (variables.length > shown.length ? ` and ${variables.length - shown.length} more` : '')
 }

@@ -52,6 +52,26 @@ test('rerun --failed uses a corrected line, and reads secrets again', async () =
   expect(await project.sh('KEY=b roost rerun @last --failed')).toMatchObject({ status: 0, stdout: 'ok2 b\n' })
 })
 
+test("rerun keeps a batch script's variables, and the last --env overrides them", async () => {
+  const project = new Project(owner, { job: '#!/bin/sh\n#SBATCH -t 5\necho $LR >>out\n' })
+  const reruns = ['', '--env LR=2', '--env LR=3', '--env LR=2'].map((option) => `roost rerun @last ${option}`)
+  const outcome = await project.sh(['LR=1 roost submit --wait job', ...reruns].join(' && '))
+  expect(project.read('out'), outcome.stderr).toBe('1\n1\n2\n3\n2\n')
+})
+
+test('rerun warns if the active environment is not the one that the job had', async () => {
+  const project = new Project(owner, {
+    'a/pyvenv.cfg': 'version = 3.11.1\n',
+    'b/pyvenv.cfg': 'version = 3.12.1\n',
+  })
+  const inVenv = (name: string, command: string) => project.sh(`VIRTUAL_ENV="$PWD/${name}" roost ${command}`)
+  const { stdout: id, stderr } = await inVenv('a', 'run -d --where false --env-from active true')
+  const [same, changed] = [await inVenv('a', `rerun -d ${id.trim()}`), await inVenv('b', `rerun -d ${id.trim()}`)]
+  expect([same.status, changed.status], stderr).toEqual([0, 0])
+  expect(same.stderr).not.toContain('environment differs')
+  expect(changed.stderr).toContain('environment differs')
+})
+
 test('rerun asks before it signs a job that this machine has no record of', async () => {
   const project = new Project(owner)
   const { id } = JSON.parse((await project.sh('roost run --json -- echo again')).stdout)

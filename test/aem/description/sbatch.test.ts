@@ -173,6 +173,43 @@ describe('exported variables', () => {
     expect(read('-t 1', { env: { ...plain, ...secret } }).description.env).toEqual(plain)
   })
 
+  test.each([[[]], [['--export=SEED,LR,NEW']]])("keep the original job's values in a rerun with %j", (sbatch) => {
+    const original = read('-t 1', { env: { SEED: '7', LR: '0.1' }, sbatch }).description
+    const job = read('-t 1', { env: { SEED: '8', NEW: '1' }, sbatch, original })
+    expect(job.description.env).toMatchObject({ SEED: '7', LR: '0.1', NEW: '1' })
+    expect(job.notes).toEqual([expect.stringContaining("job's SEED, not"), expect.stringContaining('exporting NEW,')])
+    const overridden = read('-t 1', {
+      env: { SEED: '8', NEW: '1' },
+      sbatch,
+      original,
+      overrides: { env: { SEED: '9' } },
+    })
+    expect(overridden.description.env).toMatchObject({ SEED: '9', LR: '0.1' })
+    expect(overridden.notes.join()).not.toContain('SEED')
+  })
+
+  test('give way to an edited directive in a rerun', () => {
+    const original = read('--export=ALL,LR=1', { env: {} }).description
+    expect(read('--export=ALL,LR=2', { env: {}, original }).description.env).toMatchObject({ LR: '2' })
+  })
+
+  test('warn in a rerun only if the PATH is another', () => {
+    const original = read('-t 1', { env: { PATH: '/venv/bin:/bin' } }).description
+    expect(read('-t 1', { env: { PATH: '/venv/bin:/bin' }, original }).notes).toEqual([])
+    expect(read('-t 1', { env: { PATH: '/bin' }, original }).notes).toEqual([expect.stringContaining("shell's PATH")])
+  })
+
+  test.each([
+    [[], 'echo $HF_TOKEN'],
+    [['--export=HF_TOKEN'], 'true'],
+  ])('need the secrets again in a rerun with %j', (sbatch, body) => {
+    const original = read('-t 1', { env, sbatch }, body).description
+    const rerun = (options: ReadOptions): JobText => read('-t 1', { env: {}, sbatch, original, ...options }, body)
+    expect(() => rerun({})).toThrow('got HF_TOKEN as a secret')
+    expect(rerun({ env: { HF_TOKEN: 'renewed' } }).secrets).toEqual({ HF_TOKEN: 'renewed' })
+    expect(rerun({ overrides: { env: { HF_TOKEN: '' } } }).description.secrets).toBeUndefined()
+  })
+
   test('send a named credential as a secret', () => {
     const job = read('-t 1', { env, sbatch: ['--export=HF_TOKEN,A=1,API_KEY=hidden4'] })
     expect(job.secrets).toEqual({ HF_TOKEN: 'hidden1', API_KEY: 'hidden4' })
