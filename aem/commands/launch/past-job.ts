@@ -1,14 +1,6 @@
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import {
-  indexesOf,
-  isFinal,
-  parseElementId,
-  readDescription,
-  submittedIdOf,
-  type JobDescription,
-  type JobFields,
-} from '../../protocol/index.ts'
+import { readDescription, submittedIdOf, type JobDescription, type JobFields } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
 import { readingHeaders, requestJson, shortId, showJob, withUpdates, refuseChild } from '../../client/index.ts'
 
@@ -38,14 +30,4 @@ export async function fetchPastJob(context: CommandContext, name: string): Promi
       `${shortId(id)} is ${description.reserve ? 'a reservation' : 'an attached process'}, so it has no command to repeat`,
     )
   return { job, id, raw, description }
-}
-
-/** Returns the elements to repeat, or undefined for the whole job. An empty list means that nothing failed. */
-export function elementsToRepeat({ job, description }: PastJob, onlyFailed: boolean): readonly number[] | undefined {
-  const hasFailed = ({ state }: Pick<Job, 'state'>): boolean => isFinal(state) && state !== 'done'
-  if (onlyFailed && job.array) return job.array.groups.filter(hasFailed).flatMap((group) => [...indexesOf(group)])
-  if (onlyFailed && !hasFailed(job)) return []
-  const element = parseElementId(job.id)?.element
-  if (element !== undefined) return [element]
-  return description.wholeArray && description.array && [...indexesOf(description.array)]
 }

@@ -109,7 +109,7 @@ async function checkOtherElements(
 }
 
 /** Returns the latest run of a job or array. For an element, returns it in the latest run that includes it. */
-async function latestRunWith(context: CommandContext, id: string): Promise<string> {
+export async function latestRunWith(context: CommandContext, id: string): Promise<string> {
   const element = parseElementId(id)?.element
   if (element === undefined) return latestRunOf(context, id)
   for (const run of rerunsOf(context, submittedIdOf(id)).toReversed()) {
@@ -120,7 +120,7 @@ async function latestRunWith(context: CommandContext, id: string): Promise<strin
   return latestRunOf(context, id)
 }
 
-function findIfKnown(context: CommandContext, id: string): Promise<Job | undefined> {
+export function findIfKnown(context: CommandContext, id: string): Promise<Job | undefined> {
   return findJob(context, id).catch((thrown: unknown) => {
     if (asRoostError(thrown).code === 'JOB_NOT_FOUND') return undefined
     throw thrown

@@ -30,8 +30,9 @@ import { withEarlierResults, withoutChangedResults } from '../results/index.ts'
 import { withContinuation } from './continuation.ts'
 import { modifiedMsOf, planFile } from './file-plans.ts'
 import { runInForeground } from './follow.ts'
-import { elementsToRepeat, fetchPastJob, type PastJob } from './past-job.ts'
+import { fetchPastJob, type PastJob } from './past-job.ts'
 import { checked, recipeOf, submitDetached, wasSignedHere, type Plan, type Recipe } from './plan.ts'
+import { partToRepeat } from './repeated-part.ts'
 import { dependenciesFor, linkedFilesFor, withoutResults, withoutStaleResults } from './rerun-links.ts'
 import { planCommand } from './run.ts'
 import { withLogins } from './staging-options.ts'
@@ -85,18 +86,19 @@ export async function planRerun(
   options: RerunOptions,
 ): Promise<PlannedRerun | string> {
   const { failed = false, same, confirm: _confirm, detach: _detach, label: _label, deps = true, ...overrides } = options
-  const recipe = same ? undefined : usableRecipe(context, past)
-  const wanted = elementsToRepeat(past, failed)
-  const { items, elements } = recipe
-    ? await currentItems(context, past, wanted)
-    : { items: undefined, elements: wanted }
-  if (elements?.length === 0) return `job ${shortId(past.job.id)} has nothing to repeat: nothing has failed`
   const { after = [], stage } = past.description
   const sources = (stage.from ?? []).flatMap(({ url }) => sandboxFileOf(url) ?? [])
   await learnRerunsOf(context, [
-    ...(past.description.array ? [past.id] : []),
+    ...(past.description.array || failed ? [past.id] : []),
     ...[...after, ...sources].map(({ job }) => job),
   ])
+  const part = await partToRepeat(context, past, failed)
+  if (typeof part === 'string') return part
+  const recipe = same ? undefined : usableRecipe(context, past)
+  // The newest run of an array has the lines that were corrected for it.
+  const { items, elements } = recipe
+    ? await currentItems(context, past.job.array ? part.runs.at(-1)! : past, part.elements)
+    : { items: undefined, elements: part.elements }
   const startsOver = overrides.fresh === true || overrides.resume === false
   const stored = startsOver && canContinue(past.description) ? withoutResults(past) : past
   const base = recipe
@@ -125,7 +127,9 @@ export async function planRerun(
   const linked = (await withEarlierResults(context, unlinked, [], original)).raw as JobFields
   const continued = {
     ...unlinked,
-    raw: startsOver ? linked : withContinuation(context, past, linked, { failed, deps }),
+    raw: startsOver
+      ? linked
+      : part.runs.reduce((fields, run) => withContinuation(context, run, fields, { failed, deps }), linked),
   }
   const current = continued.raw === linked ? continued : await withoutChangedResults(context, continued)
   const plan = { ...unlinked, raw: current.raw as JobFields }

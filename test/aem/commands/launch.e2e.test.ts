@@ -168,6 +168,43 @@ test('a dependant and get have the newest result of every element after several 
   expect(await project.sh(`roost rerun ${sum} && cat sum`)).toMatchObject({ status: 0, stdout: '1a\n2d\n3c\n4e\n' })
 })
 
+test('rerun --failed repeats only the elements whose newest run failed, with their corrected lines', async () => {
+  const project = new Project(owner, { list: 'ok1\nbad2\nbad3\n' })
+  const element = `'echo {} $V; echo {} | grep -q ok'`
+  const id = (await project.sh(`roost run -d --env V=1 --each-line list ${element} && roost wait @last >&2`)).stdout
+  const again = `roost rerun --failed ${id.trim()}`
+  project.write('list', 'ok1\nok2\nbad3\n')
+  await project.sh(`${again} --env V=2`)
+  const waiting = (await project.sh(`${again} -d --where false`)).stdout.trim()
+  expect((await project.sh(again)).stderr).toContain(`nothing to repeat: its rerun ${waiting.slice(0, 10)}`)
+  await project.sh(`roost cancel ${waiting}; roost wait ${waiting}`)
+  project.write('list', 'ok1\nok2\nok3\n')
+  expect(await project.sh(again)).toMatchObject({ status: 0, stdout: 'ok3 1\n' })
+  for (const command of [again, `${again}_2`])
+    expect(await project.sh(command)).toMatchObject({
+      status: 0,
+      stdout: '',
+      stderr: expect.stringContaining('is done'),
+    })
+})
+
+test.each(['', '--array 1-2'])('rerun --failed has nothing to do after a whole rerun succeeded %s', async (array) => {
+  const project = new Project(owner, {})
+  const id = (await project.sh(`roost run -d ${array} 'test "$OK"' && roost wait @last >&2`)).stdout.trim()
+  const outcome = await project.sh(`roost rerun ${id} --env OK=1 && roost rerun ${id} --failed`)
+  expect(outcome).toMatchObject({ status: 0, stderr: expect.stringContaining('nothing to repeat') })
+})
+
+test('rerun --failed continues each element from its newest run', async () => {
+  const project = new Project(owner, {})
+  const element = `'i=$ROOST_ARRAY_INDEX; echo $V >>state$i; test $V -gt $i || sleep 60'`
+  const first = `roost run -d --here --resume --time 3s --array 1-2 --env V=1 ${element} && roost wait @last >&2`
+  const again = `roost rerun --failed ${(await project.sh(first)).stdout.trim()}`
+  const outcome = await project.sh(`${again} -d --env V=2 && roost wait @last; ${again} --env V=3 --time 0:01:00`)
+  const got = await project.sh('roost get @last >&2; cat state1 state2')
+  expect(got.stdout, outcome.stderr).toBe('1\n2\n1\n2\n3\n')
+})
+
 test('a dependant refuses a partial rerun whose other elements have no note', async () => {
   const project = new Project(owner, {
     'jobs.yaml': pipeline({ name: 'el', run: 'pwd', array: '1-2' }, { run: 'pwd', after: 'el' }),
