@@ -5,17 +5,25 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import {
   commandForItem,
   commandForRow,
+  isFinal,
   readDescription,
   withoutSecrets,
   type InputFile,
   type JobFields,
 } from '../../protocol/index.ts'
 import type { Submitted } from '../../service/index.ts'
-import { submitDescription, warnIfUnderReplicated, withReservation, type Submittable } from '../../client/index.ts'
+import {
+  shortId,
+  submitDescription,
+  warnIfUnderReplicated,
+  withReservation,
+  type Submittable,
+} from '../../client/index.ts'
 import type { JobOptions } from '../job-options.ts'
 import { readHistory, writeHistory } from '../history.ts'
-import { recordRerun, type Repetition } from '../runs.ts'
+import { latestRunOf, recordRerun, type Repetition } from '../runs.ts'
 import type { PastJob } from './past-job.ts'
+import { findIfKnown } from './rerun-links.ts'
 import type { StagingOptions } from './staging-options.ts'
 import { strayPlaceholderNotes } from './stray-placeholders.ts'
 
@@ -69,6 +77,7 @@ export async function submitDetached(context: CommandContext, plan: Plan): Promi
 /** Submits a job, and notes what `roost rerun` needs: its recipe, or else a digest of what was signed. */
 export async function submitAndRemember(context: CommandContext, plan: Plan): Promise<Submitted> {
   for (const note of strayPlaceholderNotes(plan.raw)) context.output.progress(note, 'warning')
+  await warnOfFailedDependencies(context, plan)
   let digest: string | undefined
   const submitted = await submitDescription(context, {
     ...plan,
@@ -81,6 +90,19 @@ export async function submitAndRemember(context: CommandContext, plan: Plan): Pr
   else writeHistory(context, `${submitted.id}.signed`, digest)
   if (plan.repeats) recordRerun(context, submitted.id, plan.repeats)
   return submitted
+}
+
+/** Warns if a job needs the success of one that has failed and been rerun, since its user probably means the rerun. */
+async function warnOfFailedDependencies(context: CommandContext, { raw }: Plan): Promise<void> {
+  for (const { job: id, on } of readDescription(raw).after ?? []) {
+    const latest = latestRunOf(context, id)
+    const job = on === 'done' && latest !== id ? await findIfKnown(context, id) : undefined
+    if (job && isFinal(job.state) && job.state !== 'done')
+      context.output.progress(
+        `job ${shortId(id)} ended as ${job.state}, so a dependency on it is never met; depend on its rerun ${shortId(latest)}`,
+        'warning',
+      )
+  }
 }
 
 /** Returns whether the grid's copy of a job without a recipe is the one that this machine signed. */

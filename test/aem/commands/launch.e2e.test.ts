@@ -188,11 +188,12 @@ test('rerun --failed repeats only the elements whose newest run failed, with the
     })
 })
 
-test.each(['', '--array 1-2'])('rerun --failed has nothing to do after a whole rerun succeeded %s', async (array) => {
+test.each(['', '--array 1-2'])('a whole rerun settles --failed, and is named to a new dependant %s', async (array) => {
   const project = new Project(owner, {})
   const id = (await project.sh(`roost run -d ${array} 'test "$OK"' && roost wait @last >&2`)).stdout.trim()
   const outcome = await project.sh(`roost rerun ${id} --env OK=1 && roost rerun ${id} --failed`)
   expect(outcome).toMatchObject({ status: 0, stderr: expect.stringContaining('nothing to repeat') })
+  expect((await project.sh(`roost run -d --after ${id} true`)).stderr).toContain('never met; depend on its rerun')
 })
 
 test('rerun --failed continues each element from its newest run', async () => {
