@@ -9,6 +9,7 @@ import {
   readDescription,
   withoutSecrets,
   type InputFile,
+  type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
 import type { Submitted } from '../../service/index.ts'
@@ -47,6 +48,8 @@ export interface Recipe {
     | { readonly words: readonly string[] }
     /** `position` counts the jobs in the file from 0. */
     | { readonly file: string; readonly position: number; readonly modifiedMs: number }
+  /** The digest of the variables that were signed. Earlier releases did not record it. */
+  readonly variables?: string | undefined
 }
 
 /** Returns the plan if it describes a valid job, and throws otherwise. */
@@ -79,14 +82,16 @@ export async function submitAndRemember(context: CommandContext, plan: Plan): Pr
   for (const note of strayPlaceholderNotes(plan.raw)) context.output.progress(note, 'warning')
   await warnOfFailedDependencies(context, plan)
   let digest: string | undefined
+  let variables: string | undefined
   const submitted = await submitDescription(context, {
     ...plan,
     onSigned(description, inputs) {
       digest = digestOf(description, inputs)
+      variables = variablesDigestOf(readDescription(description))
       plan.onSigned?.(description, inputs)
     },
   })
-  if (plan.recipe) writeHistory(context, submitted.id, plan.recipe)
+  if (plan.recipe) writeHistory(context, submitted.id, { ...plan.recipe, variables })
   else writeHistory(context, `${submitted.id}.signed`, digest)
   if (plan.repeats) recordRerun(context, submitted.id, plan.repeats)
   return submitted
@@ -108,6 +113,10 @@ async function warnOfFailedDependencies(context: CommandContext, { raw }: Plan):
 /** Returns whether the grid's copy of a job without a recipe is the one that this machine signed. */
 export function wasSignedHere(context: CommandContext, { id, raw, job }: PastJob): boolean {
   return readHistory(context, `${id}.signed`) === digestOf(raw, job.inputs ?? [])
+}
+
+export function variablesDigestOf({ env, secrets = [] }: Pick<JobDescription, 'env' | 'secrets'>): string {
+  return hash('sha256', encode([env, secrets]))
 }
 
 function digestOf(description: Plain, inputs: readonly InputFile[]): string {

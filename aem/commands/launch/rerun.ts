@@ -31,7 +31,7 @@ import { withContinuation } from './continuation.ts'
 import { modifiedMsOf, planFile } from './file-plans.ts'
 import { runInForeground } from './follow.ts'
 import { fetchPastJob, type PastJob } from './past-job.ts'
-import { checked, recipeOf, submitDetached, wasSignedHere, type Plan, type Recipe } from './plan.ts'
+import { checked, recipeOf, submitDetached, variablesDigestOf, wasSignedHere, type Plan, type Recipe } from './plan.ts'
 import { partToRepeat } from './repeated-part.ts'
 import { dependenciesFor, linkedFilesFor, withoutResults, withoutStaleResults } from './rerun-links.ts'
 import { planCommand } from './run.ts'
@@ -205,14 +205,21 @@ async function currentItems(
 async function planFromFiles(
   context: CommandContext,
   past: PastJob,
-  { directory, source, options }: Recipe,
+  { directory, source, options, variables }: Recipe,
   items: ItemList | undefined,
 ): Promise<Plan> {
   if (directory !== process.cwd()) context.output.progress(`using the files in ${directory}`)
   process.chdir(directory)
   if ('words' in source) return planCommand(source.words, options, items)
   const { file, position, modifiedMs } = source
-  const jobs = [...(await planFile(context, file, options, items, past.description))]
+  // The controller could otherwise put variables such as LD_PRELOAD into a job that this machine signs.
+  const original = variables === variablesDigestOf(past.description) ? past.description : undefined
+  if (!original && Object.keys(past.description.env).length > 0)
+    context.output.progress(
+      `cannot verify the variables of job ${shortId(past.id)}, so exported ones come from this shell`,
+      'warning',
+    )
+  const jobs = [...(await planFile(context, file, options, items, original))]
   const hasChanged = (modifiedMsOf(file) ?? 0) !== modifiedMs
   const named = jobs.filter(([job]) => job.description.name === past.description.name)
   const isSingle = jobs.length === 1 && position === 0
