@@ -56,11 +56,12 @@ export async function learnReruns(context: CommandContext, job: Job): Promise<vo
   if (!list.isWhole || list.unreached.length > 0) warnOfGap('some jobs are archived, or their nodes did not answer')
   // Any node can list a job that does not exist, and a job chooses the labels of its children.
   const known = new Set([job.id, ...rerunsOf(context, firstId)].map(submittedIdOf))
-  const controllers = [undefined, job.controller, first?.controller]
-  const { trusted = [], doubtful = [] } = Object.groupBy(
-    list.jobs.filter(({ labels, parent }) => labels[FIRST_RUN_LABEL] === firstId && parent === undefined),
-    ({ id, reportedBy }) => (known.has(id) || controllers.includes(reportedBy) ? 'trusted' : 'doubtful'),
-  )
+  const reruns = list.jobs.filter(({ labels, parent }) => labels[FIRST_RUN_LABEL] === firstId && parent === undefined)
+  const nodes = new Set([undefined, job.controller, first?.controller])
+  const isTrusted = ({ id, reportedBy }: (typeof reruns)[number]): boolean => known.has(id) || nodes.has(reportedBy)
+  // A log's control moves to a machine that runs its jobs, and such a machine supplies results anyway.
+  if (!reruns.every(isTrusted)) for (const node of await workersOf(context, job.id)) nodes.add(node)
+  const { trusted = [], doubtful = [] } = Object.groupBy(reruns, (one) => (isTrusted(one) ? 'trusted' : 'doubtful'))
   for (const { id } of doubtful)
     warn(
       `leaving out job ${shortId(id)}, which a node of another member lists as a rerun of ${shortId(firstId)}; if it is yours, use its id instead`,
@@ -71,6 +72,13 @@ export async function learnReruns(context: CommandContext, job: Job): Promise<vo
     firstId,
     oldestFirst.map(({ id, labels }) => ({ id, partOf: labels[PART_OF_LABEL] })),
   )
+}
+
+async function workersOf(context: CommandContext, id: string): Promise<string[]> {
+  const { findPlan } = await import('./results/plan.ts')
+  // Without them, a rerun is left out with a warning.
+  const plan = await findPlan(context, id).catch(() => undefined)
+  return plan?.units.map(({ node }) => node) ?? []
 }
 
 /** Calls `learnReruns` for jobs by id, and skips those that the grid no longer knows. */

@@ -220,6 +220,17 @@ test('a dependant refuses a partial rerun whose other elements have no note', as
   expect(outcome).toMatchObject({ status: 7, stderr: expect.stringContaining('has only some elements') })
 })
 
+test("rerun keeps a script's variables only if they are the ones that this machine signed", async () => {
+  const project = new Project(owner, { job: '#!/bin/sh\n#SBATCH -t 5\necho "${RATE:-default}" >rate' })
+  const id = (await project.sh('RATE=0.1 roost submit --wait job')).stdout.trim()
+  expect(await project.sh(`roost rerun ${id} >&2 && cat rate`)).toMatchObject({ stdout: '0.1\n' })
+  await project.sh(`sed -i 's/"variables":"/&0/' "\${XDG_STATE_HOME:-$HOME/.local/state}/roost/history/${id}"`)
+  expect(await project.sh(`roost rerun ${id} >&2 && cat rate`)).toMatchObject({
+    stdout: 'default\n',
+    stderr: expect.stringContaining('cannot verify the variables'),
+  })
+})
+
 test('a machine without a record of a partial rerun finds it in the grid', async () => {
   const project = new Project(owner, { a: '1\n', b: 'x\n' })
   const element = `'echo half >{}.out; grep -q x {} || cp {} {}.out; cmp {} {}.out'`
@@ -372,8 +383,8 @@ test('run --after starts from the files of the job that it waits for', async () 
 
 test.each([
   ['a batch script', '#!/bin/sh\n#SBATCH -t 5\ntouch ~/model'],
-  ['an array without a folder', 'run: test $ROOST_ARRAY_INDEX = 2 || touch ../model\narray: 1-2'],
-  ['a job that is killed', 'run: touch ../model; sleep 60\nlimits: { time: 2s }'],
+  ['an array without a folder', 'run: test $ROOST_ARRAY_INDEX = 2 || touch ../model\narray: 1-2\nwhere: far =!= true'],
+  ['a job that is killed', 'run: touch ../model; sleep 60\nlimits: { time: 2s }\nwhere: far =!= true'],
 ])('submit --wait, wait and get warn of the files that %s leaves outside its folder', async (_, job) => {
   const project = new Project(owner, { job })
   for (const command of ['submit --wait job', 'wait @last', 'get @last'])
