@@ -38,7 +38,7 @@ export function freezerOf(directory: UnitDirectory, cgroup: Cgroup | undefined):
 /** Suspends a unit. If any process keeps running, resumes the unit and throws `UNIT_FAILED`. */
 export async function suspend(directory: UnitDirectory, freezer: Freezer): Promise<void> {
   if (directory.suspendedAtS !== undefined) return
-  await directory.markSuspended(uptime())
+  directory.markSuspended(uptime())
   try {
     await freezer.freeze()
   } catch (cause) {
@@ -52,7 +52,7 @@ export async function resume(directory: UnitDirectory, freezer: Freezer): Promis
   const sinceS = directory.suspendedAtS
   if (sinceS === undefined) return
   // Remove the marker last: the shim waits for it to disappear and then reads the paused time.
-  await directory.addPaused(Math.max(0, uptime() - sinceS) * 1_000)
+  directory.addPaused(Math.max(0, uptime() - sinceS) * 1_000)
   if (directory.isFrozen) return directory.leaveFrozen()
   await freezer.thaw()
   directory.unmarkSuspended()

@@ -16,7 +16,7 @@ import {
 import { chown, lchown, mkdir, readdir, rmdir, unlink, writeFile } from 'node:fs/promises'
 import { constants, uptime } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { writeFileAtomic, writeFileAtomicSync } from '../../lib/common/disk/index.ts'
+import { mapDiskError, writeFileAtomic, writeFileAtomicSync } from '../../lib/common/disk/index.ts'
 import type { CgroupRecord } from './cgroup/index.ts'
 import {
   OUTPUT_STREAMS,
@@ -47,6 +47,7 @@ import { restoreOrder, storedOrderOf, type StoredOrder } from './stored-order.ts
  * - `cgroup`, `confinement`, `etc-passwd`, `etc-group`, and `view`, the mount point for isolation
  * - `mounts`, the record of its mounted volumes (mounts/mount-record.ts)
  * - `folder-path`, if the unit sees its sandbox at another path (folder-path/stable-path.ts)
+ * - `reclaimed`, while the machine's owner has suspended the unit
  * - `over-quota`, if the unit was killed for exceeding its disk limit
  * - in a runner (runners/runner.ts): `request`, and `takeover` once it belongs to one element
  * - `checkpoint-N` archives, and `packing` while one is being written
@@ -59,6 +60,8 @@ export class UnitDirectory {
   readonly view: string
   readonly peers: PeersFiles
   #work: string | undefined
+  /** The notes that the disk was too full for, by their file names. */
+  #unsaved: Map<Note, string> | undefined
 
   constructor(path: string) {
     this.path = path
@@ -83,6 +86,7 @@ export class UnitDirectory {
       for (const path of [directory.work, directory.tmp]) mkdirSync(path, PRIVATE_DIRECTORY)
       const files = { order: orderText(order), exit: EXIT_RECORD_BLANK, usage: ACCOUNT_BLANK, stdout: '', stderr: '' }
       for (const [file, text] of Object.entries(files)) writeFileSync(directory.#file(file), text, PRIVATE)
+      if (order.limits.timeMs !== undefined) directory.setPaused(0)
       if (name === RUNNER_NAME) writeFileSync(directory.#file('takeover'), ' ', PRIVATE)
     } catch (thrown) {
       directory.remove()
@@ -222,7 +226,7 @@ export class UnitDirectory {
 
   /** Records that the shim is dead, so that a unit that has not run its command yet exits instead. */
   declareDead(): void {
-    closeSync(openSync(this.#file('dead'), 'w', 0o600))
+    this.writeNote('dead', '')
   }
 
   /** Records that the unit may have processes that are not descendants of its shim. */
@@ -274,6 +278,38 @@ export class UnitDirectory {
     }
   }
 
+  /**
+   * Replaces a note, even on a full disk. It is then kept in memory and overwritten in place, so that a new one at least
+   * leaves an empty file for the shim and the next daemon.
+   */
+  writeNote(name: Note, text: string): void {
+    try {
+      writeFileAtomicSync(this.#file(name), text, { sync: false })
+      this.#unsaved?.delete(name)
+    } catch (thrown) {
+      if (mapDiskError(thrown, this.path).code !== 'DISK_FULL') throw thrown
+      this.#unsaved = new Map(this.#unsaved).set(name, text)
+      try {
+        this.#overwrite(name, text)
+      } catch {
+        // This daemon has the note in memory.
+      }
+    }
+  }
+
+  readNote(name: Note): string | undefined {
+    try {
+      return this.#unsaved?.get(name) ?? readFileSync(this.#file(name), 'utf8')
+    } catch {
+      return undefined
+    }
+  }
+
+  removeNote(name: Note): void {
+    rmSync(this.#file(name), { force: true })
+    this.#unsaved?.delete(name)
+  }
+
   /** Whether the lease has expired, so that the shim has frozen the unit or is about to. */
   get isFrozen(): boolean {
     try {
@@ -286,7 +322,8 @@ export class UnitDirectory {
 
   /** Ends a suspension, but leaves it to the shim to thaw the unit. */
   leaveFrozen(): void {
-    if (this.suspendedAtS !== undefined) renameSync(this.#file('suspended'), this.#file('frozen'))
+    if (existsSync(this.#file('suspended'))) renameSync(this.#file('suspended'), this.#file('frozen'))
+    this.unmarkSuspended()
   }
 
   /** Records that the unit is about to be killed without a lease. */
@@ -306,8 +343,8 @@ export class UnitDirectory {
       // Only the signal at the output limit can be handled. A program that exits on it has been stopped all the same.
       if (hasFailed && kind === 'signalled') return { kind, signal: 'XFSZ', reason: reason! }
       if (exit?.kind !== 'signalled') return exit
-      const quotaBytes = readNumber(this.#file('over-quota'))
-      if (quotaBytes !== undefined) return { kind: 'over-quota', quotaBytes }
+      const quota = this.readNote('over-quota')
+      if (quota) return { kind: 'over-quota', quotaBytes: Number(quota) }
       if (reason === undefined) return exit
       return kind === 'oom' ? { kind, reason } : { ...exit, reason }
     } catch {
@@ -327,7 +364,7 @@ export class UnitDirectory {
 
   /** Records that the unit is about to be killed for exceeding its disk limit. */
   markOverQuota(quotaBytes: number): void {
-    writeFileSync(this.#file('over-quota'), `${quotaBytes}\n`, PRIVATE)
+    this.writeNote('over-quota', `${quotaBytes}\n`)
   }
 
   /** Reads the usage that the shim wrote at exit. Empty until then. */
@@ -433,15 +470,20 @@ export class UnitDirectory {
 
   /** When the unit was suspended, in seconds since boot. Undefined if it is not suspended. */
   get suspendedAtS(): number | undefined {
-    return readNumber(this.#file('suspended'))
+    const text = this.readNote('suspended')
+    if (text === undefined) return undefined
+    if (Number(text) > 0) return Number(text)
+    // An earlier daemon had no space for the time.
+    const stats = lstatSync(this.#file('suspended'), { throwIfNoEntry: false })
+    return stats && uptime() - (Date.now() - stats.mtimeMs) / 1_000
   }
 
-  async markSuspended(atS: number): Promise<void> {
-    await this.#replace('suspended', `${atS}\n`)
+  markSuspended(atS: number): void {
+    this.writeNote('suspended', `${atS}\n`)
   }
 
   unmarkSuspended(): void {
-    rmSync(this.#file('suspended'), { force: true })
+    this.removeNote('suspended')
   }
 
   /** Returns the path of a checkpoint's archive. */
@@ -470,10 +512,10 @@ export class UnitDirectory {
     writeFileSync(path, `${pausedMs}\n`, { ...PRIVATE, flag: existsSync(path) ? 'r+' : 'w' })
   }
 
-  /** Adds to the unit's total suspended time. */
-  async addPaused(pausedMs: number): Promise<void> {
-    const beforeMs = readNumber(this.#file('paused')) ?? 0
-    await this.#replace('paused', `${Math.round(beforeMs + pausedMs)}\n`)
+  /** Adds to the unit's total suspended time. A unit with a time limit starts with the file, so this needs no space. */
+  addPaused(pausedMs: number): void {
+    const beforeMs = Number(this.readNote('paused')) || 0
+    this.writeNote('paused', `${Math.round(beforeMs + pausedMs)}\n`)
   }
 
   /** Changes the owner of the unit's writable files, without following links. Without `entersWork`, skips the sandbox's contents. */
@@ -588,6 +630,9 @@ const SIGNAL_BY_NUMBER: ReadonlyMap<number, string> = new Map(
  * `../../tmp` away from roost's files. scripts/shim.pl and scripts/reap.sh repeat this path.
  */
 const NESTING = 'up/up/up'
+
+/** The small files that suspending, resuming or killing a unit writes. */
+type Note = 'suspended' | 'paused' | 'reclaimed' | 'over-quota' | 'dead'
 
 interface DirectoryOptions {
   /** Default: the unit's id. */

@@ -11,7 +11,7 @@ import type {
   OfferLimits,
   Pause,
 } from '../../overlay/contract/index.ts'
-import { Mutex, RoostError, type Attributes, type Runtime } from '../../overlay/index.ts'
+import { asRoostError, Mutex, RoostError, type Attributes, type Runtime } from '../../overlay/index.ts'
 import { ConditionWatch } from './condition-watch.ts'
 import { parseCondition } from './condition.ts'
 import {
@@ -58,6 +58,8 @@ export class MachineLending implements Lending {
   readonly #mutex = new Mutex()
   #stored: StoredOffer = { offer: {} }
   #isDamaged = false
+  /** Whether the disk was too full to store the last change. */
+  #isUnsaved = false
   #isRetiring = false
   readonly #departures = new Set<DepartureCause>()
   /** When the owner's pause began, or the daemon started if that was later. */
@@ -99,9 +101,11 @@ export class MachineLending implements Lending {
     this.#dependencies.log.info({ ...lent, when: offer.when ?? 'always' }, 'lending; change it with `roost node offer`')
   }
 
-  stop(): void {
+  /** Stops following the condition, and tries once more to store an unsaved change. Never rejects. */
+  async stop(): Promise<void> {
     this.#announce = undefined
     clearTimeout(this.#timer)
+    if (this.#isUnsaved) await this.#mutex.run(() => this.#saveAgain())
   }
 
   get limits(): OfferLimits {
@@ -182,7 +186,7 @@ export class MachineLending implements Lending {
     return pause?.exempts ? { OwnerOnly: pause.exempts, PausedForOthers: pause.reason } : {}
   }
 
-  /** Stores and applies a change. If it is invalid or cannot be stored, nothing changes. */
+  /** Stores and applies a change. If this throws, nothing changes. On a full disk, the change is stored later. */
   setOffer(change: OfferChange): Promise<LendingReport> {
     return this.#change((stored) => ({ ...stored, offer: changeOffer(stored.offer, change) }))
   }
@@ -237,10 +241,11 @@ export class MachineLending implements Lending {
       .catch((error: unknown) => this.#dependencies.log.warn({ error }, 'failed to apply the offer'))
   }
 
-  /** Samples the condition, and applies the start or end of a pause. */
+  /** Samples the condition, applies the start or end of a pause, and stores an unsaved change. */
   check(): Promise<void> {
     return this.#mutex
       .run(async () => {
+        await this.#saveAgain()
         await this.#watch?.sample(this.jobs, this.#stored.offer.resumeAfterMs ?? RESUME_AFTER_MS)
         if (this.pause?.reason === this.#appliedPause) this.#schedule()
         else await this.#apply()
@@ -278,6 +283,12 @@ export class MachineLending implements Lending {
     const warnings = Object.entries(resources)
       .filter(([name, { total }]) => (limits[name] ?? 0) > total)
       .map(([name]) => `--${name} is more than this machine has to lend`)
+    if (this.#isUnsaved)
+      warnings.push(
+        'the disk is full, so the last change is in force but not saved; it is lost if the daemon restarts before you free some space',
+      )
+    if (this.jobs?.isDiskFull?.() && this.jobs.suspendedCount > 0)
+      warnings.push('jobs that must leave are stopped, but may keep their files and not move until you free a few MiB')
     if (this.disk.isStoreOver && this.store?.usedBytes)
       warnings.push('the file store is over its limit; it gives up its trash, and keeps other data until nodes take it')
     if (this.jobs?.unmovedResultsCount)
@@ -297,13 +308,32 @@ export class MachineLending implements Lending {
     return this.#mutex.run(async () => {
       const stored = changed(this.#stored)
       const watch = await this.#watchFor(stored.offer.when)
-      await offerFile(this.#dependencies.path).write(stored)
+      await this.#save(stored)
+      if (this.#isUnsaved) this.#dependencies.log.warn({}, 'the disk is too full to save the offer; will retry')
       this.#stored = stored
       this.#watch = watch
       this.#isDamaged = false
       await this.#apply()
       return this.report()
     })
+  }
+
+  /** Tolerates a full disk, because a job that has filled it must not keep the owner from taking the machine back. */
+  async #save(stored: StoredOffer): Promise<void> {
+    try {
+      await offerFile(this.#dependencies.path).write(stored)
+      this.#isUnsaved = false
+    } catch (thrown) {
+      if (asRoostError(thrown).code !== 'DISK_FULL') throw thrown
+      this.#isUnsaved = true
+    }
+  }
+
+  async #saveAgain(): Promise<void> {
+    if (!this.#isUnsaved) return
+    await this.#save(this.#stored).catch((error: unknown) =>
+      this.#dependencies.log.warn({ error }, 'failed to save the offer'),
+    )
   }
 
   async #watchFor(when: string | undefined): Promise<ConditionWatch | undefined> {
@@ -325,7 +355,7 @@ export class MachineLending implements Lending {
 
   #schedule(): void {
     clearTimeout(this.#timer)
-    if (!this.#announce || (!this.#watch && this.#appliedPause === undefined)) return
+    if (!this.#announce || (!this.#watch && this.#appliedPause === undefined && !this.#isUnsaved)) return
     const leftMs = this.#pauseLeftMs
     this.#timer = setTimeout(() => void this.check(), leftMs > 0 ? Math.min(leftMs, SAMPLE_MS) : SAMPLE_MS).unref()
   }

@@ -24,6 +24,7 @@ import {
   type UnitExit,
   type UnitId,
   type UnitOrder,
+  type UnitStore,
 } from '../../protocol/index.ts'
 import { Curfews } from './curfews.ts'
 import {
@@ -47,6 +48,7 @@ const IDLE_DISK_MS = 15_000
 const METER_SHARE_MAX = 0.05
 /** How many jobs that had to leave for lack of disk are remembered. An older one is moved once more. */
 const SHED_COUNT_MAX = 1_000
+const FORCED_OUT = 'was taken back by its owner while it could not write to its disk'
 
 interface JobLendingDependencies extends DiskLimitDependencies {
   readonly lending: Lending
@@ -86,6 +88,8 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   /** The units that must leave, with the reasons. */
   readonly #overuse = new WeakMap<UnitDirectory, string>()
   readonly #killed = new WeakSet<UnitDirectory>()
+  /** The units that were killed because their logs could not record a stop. */
+  readonly #forcedOut = new WeakSet<UnitDirectory>()
   readonly #backups = new BackupRepeater({ backUpAgain: (unitId) => this.#dependencies.backUpAgain(unitId) })
   /** Each job's last unit that had to leave for lack of disk. Its files are results only if it still succeeded. */
   readonly #shedForDisk = new BoundedMap<JobId, UnitId>(SHED_COUNT_MAX)
@@ -237,8 +241,33 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     return directory && this.#overuse.get(directory)
   }
 
-  /** Treats a kill at the cgroup's limit, which comes before any measurement, like a measured overuse. */
+  /**
+   * Wraps the worker's unit logs. The worker stops a unit only once that is logged, which a full disk prevents. A unit
+   * that the owner has suspended is then killed, without a grace period in which it could keep writing.
+   */
+  enforceStops(logs: UnitStore): UnitStore {
+    return {
+      append: (unitId, events) =>
+        logs.append(unitId, events).catch(async (thrown: unknown) => {
+          if (events.some(({ type }) => type === 'stopping') && this.marks.get(unitId)) await this.#forceOut(unitId)
+          throw thrown
+        }),
+      read: (unitId, fromNumber) => logs.read(unitId, fromNumber),
+      list: () => logs.list(),
+      remove: (unitId) => logs.remove(unitId),
+    }
+  }
+
+  async #forceOut(unitId: UnitId): Promise<void> {
+    const { launcher, log } = this.#dependencies
+    this.#forcedOut.add(launcher.directoryOf(unitId))
+    await launcher.signal(unitId, 'KILL').catch((error: unknown) => log.warn({ error }, 'failed to kill a unit'))
+  }
+
+  /** Treats a forced stop, and a kill at the cgroup's limit, which comes before any measurement, as evictions. */
   noteExit(unitId: UnitId, exit: UnitExit): string | undefined {
+    const directory = this.#directoryOf(unitId)
+    if (directory && this.#forcedOut.has(directory) && exit.kind === 'signalled') return FORCED_OUT
     if (exit.kind !== 'oom' || exit.reason !== LENT_MEMORY_EXHAUSTED) return undefined
     const { jobId } = parseUnitId(unitId)!
     const { memoryBytes } = this.#dependencies.lending.limits

@@ -15,7 +15,7 @@ export function workerPortsOf(parts: Parts): JobPorts['worker'] {
   return {
     ...common,
     launcher,
-    units,
+    units: lending?.enforceStops(units) ?? units,
     registry,
     capacity,
     saver: sandboxCopies,

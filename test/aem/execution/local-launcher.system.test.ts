@@ -1,8 +1,10 @@
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { uptime } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { UnitDirectory } from '../../../aem/execution/index.ts'
 import { readMark } from '../../../aem/execution/system/process.ts'
 import type { InputFile } from '../../../aem/protocol/index.ts'
 import { canMount } from '../../support/mount.ts'
@@ -302,4 +304,37 @@ test.runIf(canMount())('a disk that fills up while the unit runs does not lose i
   const order = orderFor('head -c 1000000 /dev/zero >filler; exit 42')
   expect(await run(started, order)).toEqual({ kind: 'exited', code: 42 })
   expect(readMark(join(started.launcher.directoryOf(order.unitId).path, 'group'))).toBeDefined()
+})
+
+test.runIf(canMount()).each([
+  ['blocks', 'cat /dev/zero >big'],
+  ['inodes', 'cat /dev/zero >big; while true >"small.$((n += 1))"; do :; done'],
+])('a unit that has taken all %s can be suspended, resumed and killed', async (lacking, fill) => {
+  const [disk, ready] = [temporaryDirectory(), join(temporaryDirectory(), 'pid')]
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=256k,nr_inodes=100', 'tmpfs', disk])
+  onTestFinished(() => void execFileSync('umount', ['-l', disk]))
+  const { launcher, root, exitOf } = startLauncher({ root: join(disk, 'units') })
+  const order = orderFor(`{ ${fill}; } 2>/dev/null; echo $$ >${ready}; exec sleep 600`, { limits: { timeMs: 600_000 } })
+  const { unitId } = order
+  await launcher.start(order)
+  await until(() => existsSync(ready) && statSync(ready).size > 0)
+  const isStopped = (): boolean => readFileSync(`/proc/${Number(readFileSync(ready))}/stat`, 'utf8').includes(') T ')
+  const directory = launcher.directoryOf(unitId)
+  const pausedMs = (): number => Number(readFileSync(join(directory.path, 'paused')))
+
+  await launcher.suspend(unitId)
+  expect([isStopped(), launcher.isSuspended(unitId)]).toEqual([true, true])
+  const suspendedAtS = directory.suspendedAtS!
+  if (lacking === 'blocks') {
+    const [found] = await UnitDirectory.list(root)
+    expect(found!.directory.suspendedAtS).toBeGreaterThan(suspendedAtS - 1)
+  }
+  await until(() => uptime() > suspendedAtS + 0.01)
+  await launcher.resume(unitId)
+  expect([isStopped(), launcher.isSuspended(unitId), pausedMs() > 0]).toEqual([false, false, true])
+
+  await launcher.suspend(unitId)
+  directory.markOverQuota(1_000)
+  await launcher.signal(unitId, 'KILL')
+  expect(await exitOf(unitId)).toEqual({ kind: 'over-quota', quotaBytes: 1_000 })
 })

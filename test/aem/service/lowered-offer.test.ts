@@ -30,7 +30,7 @@ function workerFor(resource: 'memory' | 'disk') {
   const lending = { limits: {} as OfferLimits, disk: { jobsBytes: Infinity } }
   const jobs = new JobLending({
     ...{ dataDir, lending, log: quiet },
-    launcher: { directoryOf: (id: UnitId) => units.get(id)!.directory, signal: (id: UnitId) => killed.push(id) },
+    launcher: { directoryOf: (id: UnitId) => units.get(id)!.directory, signal: async (id: UnitId) => killed.push(id) },
     processLimits: { async apply() {}, async close() {} },
     agent: () => ({ running: () => [...running].map((id) => units.get(id)), async reclaim() {} }),
     copiesInTransit: () => inTransit,
@@ -131,4 +131,22 @@ test("the kernel's kill at a lowered limit evicts an earlier job, which is decli
     expect(jobs.blockerOf(JOB, undefined) !== undefined).toBe(isDeclined)
   }
   expect(jobs.noteExit(run(OTHER, 1), exit)).toBeUndefined()
+})
+
+test('a unit that the owner has suspended is evicted even if its stop cannot be logged', async () => {
+  const { jobs, killed, run } = workerFor('disk')
+  const [paused, other] = [run(JOB, 0), run(OTHER, 0)]
+  jobs.marks.set(paused, 'run')
+  const logs = jobs.enforceStops({ append: () => Promise.reject(new Error('no space')) } as never)
+  const append = (unitId: UnitId, type: string): Promise<void> =>
+    expect(logs.append(unitId, [{ type } as never])).rejects.toThrow('no space')
+  await append(paused, 'retimed')
+  await append(other, 'stopping')
+  expect(killed).toEqual([])
+  await append(paused, 'stopping')
+  expect(killed).toEqual([paused])
+  const exit = { kind: 'signalled', signal: 'KILL' } as const
+  expect(jobs.noteExit(paused, exit)).toContain('taken back by its owner')
+  expect(jobs.noteExit(paused, { kind: 'exited', code: 0 })).toBeUndefined()
+  expect(jobs.noteExit(other, exit)).toBeUndefined()
 })

@@ -1,6 +1,7 @@
 import {
   closeSync,
   cpSync,
+  existsSync,
   globSync,
   mkdirSync,
   openSync,
@@ -158,6 +159,39 @@ describe('a full disk', () => {
     await other.json('cancel', id)
     await until('the job is cancelled', async () => (await stateOf(id)) === 'cancelled')
     expect((await full.run('doctor')).stdout).not.toContain('replica of')
+  })
+
+  test('does not keep the owner from taking the machine back', async (context) => {
+    const disk = smallDisk(16_384)
+    if (disk === undefined) return context.skip(NO_MOUNT)
+    const machine = machineOn({ ROOST_DATA: join(disk.path, 'data') })
+    await machine.up()
+    const pidFile = join(machine.home, 'pid')
+    writeFileSync(join(machine.home, 'job.json'), JSON.stringify({ run: `echo $$ >${pidFile}; exec sleep 600` }))
+    writeFileSync(join(machine.home, 'held.json'), JSON.stringify({ run: 'true', where: 'Name == "absent"' }))
+    const { id } = await machine.json('submit', 'job.json')
+    await until('the job runs', () => existsSync(pidFile) && statSync(pidFile).size > 0)
+    const stat = `/proc/${Number(readFileSync(pidFile))}/stat`
+    const isSuspended = async (): Promise<boolean> => (await machine.json('node', 'offer')).suspendedCount === 1
+    await until('the database takes no more writes', async () => {
+      disk.fill()
+      return (await machine.run('submit', 'held.json')).status !== 0
+    })
+
+    const { warnings } = await machine.json('node', 'offer', '--when', 'Hour < 0')
+    expect(warnings).toContainEqual(expect.stringContaining('not saved'))
+    expect(await isSuspended()).toBe(true)
+    expect(readFileSync(stat, 'utf8')).toContain(') T ')
+    await machine.json('node', 'offer', '--when', 'always')
+    expect(readFileSync(stat, 'utf8')).not.toContain(') T ')
+    await machine.json('node', 'pause', '--move-after', '0')
+    await until('the job is gone', () => !existsSync(stat))
+
+    disk.free()
+    await until('the pause is saved', () => existsSync(join(machine.dataDir, 'offer.json')))
+    await until('the job waits for another machine', async () => {
+      return (await machine.ask(`/aem/jobs/${id}`)).state === 'queued'
+    })
   })
 
   test('fails the unit that filled it, but not the daemon', async (context) => {

@@ -1,11 +1,22 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { MachineLending, type OfferChange } from '../../../node/lending/index.ts'
 import { readPowerSupplies } from '../../../node/measure/battery.ts'
+import { RoostError } from '../../../overlay/index.ts'
+
+// While `code` is set, the offer cannot be written.
+const fault = vi.hoisted(() => ({ code: undefined as 'DISK_FULL' | 'STORE_FAILED' | undefined }))
+vi.mock('../../../lib/common/disk/write-file.ts', async (original) => {
+  const real = await original<typeof import('../../../lib/common/disk/write-file.ts')>()
+  const writeFileAtomic: typeof real.writeFileAtomic = (...given) =>
+    fault.code ? Promise.reject(new RoostError(fault.code, 'cannot write')) : real.writeFileAtomic(...given)
+  return { ...real, writeFileAtomic }
+})
 
 function machine() {
+  fault.code = undefined
   const directory = mkdtempSync(join(tmpdir(), 'roost-offer-'))
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
   const path = join(directory, 'offer.json')
@@ -49,6 +60,25 @@ test('merges changes, keeps them across restarts, and ignores an invalid one', a
   const { warnings } = await lending.setOffer({ reset: true, gpus: 5 })
   expect(warnings).toEqual(['--gpus is more than this machine has to lend'])
   expect((await open()).limits).toEqual({ gpus: 5 })
+})
+
+test.each(['check', 'stop'] as const)('applies changes on a full disk, warns, and saves them at a %s', async (step) => {
+  const { open } = machine()
+  const lending = await open()
+  fault.code = 'STORE_FAILED'
+  await expect(lending.setOffer({ cores: 1 })).rejects.toThrow('cannot write')
+  fault.code = 'DISK_FULL'
+  await lending.setOffer({ diskBytes: 9 })
+  await lending.evict({ jobId: 'abc' })
+  await lending.check()
+  expect((await lending.startPause({})).warnings).toEqual([expect.stringContaining('in force but not saved')])
+  const changed = { limits: { diskBytes: 9 }, evictions: [{ job: 'abc' }], refusal: 'paused by its owner' }
+  expect(lending).toMatchObject(changed)
+  expect((await open()).limits).toEqual({})
+  fault.code = undefined
+  await lending[step]()
+  expect(lending.report().warnings).toEqual([])
+  expect(await open()).toMatchObject(changed)
 })
 
 test("follows the owner's idle time, for other members only", async () => {
