@@ -287,7 +287,7 @@ export class MachineLending implements Lending {
       warnings.push(
         'the disk is full, so the last change is in force but not saved; it is lost if the daemon restarts before you free some space',
       )
-    if (this.jobs?.isDiskFull?.() && this.jobs.suspendedCount > 0)
+    if (this.jobs?.isDiskFull?.() && (this.jobs.suspendedCount > 0 || this.jobs.unmovedResultsCount))
       warnings.push('jobs that must leave are stopped, but may keep their files and not move until you free a few MiB')
     if (this.disk.isStoreOver && this.store?.usedBytes)
       warnings.push('the file store is over its limit; it gives up its trash, and keeps other data until nodes take it')

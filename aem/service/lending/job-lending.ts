@@ -431,7 +431,9 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     }
     const discard = async (unitId: UnitId): Promise<boolean> => {
       if (states.get(unitId) === 'abandoned') await noteLoss(unitId)
-      const isDeleted = await this.#dependencies.discard(unitId)
+      const isDeleted =
+        (await this.#dependencies.discard(unitId)) ||
+        (!use.holders?.has(unitId) && (await this.#discardUnsettled(unitId)))
       if (isDeleted) states.delete(unitId)
       return isDeleted
     }
@@ -442,6 +444,22 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
     const bytes = await discardFinished({ isBackedUp, evict, discard, onLoss }, use, limit)
     this.#eviction.retain(new Set(states.keys()))
     return bytes
+  }
+
+  /**
+   * Deletes the files of a unit that has had to leave a full disk. The worker would first log its end, which needs the
+   * space that they take. Files that may still be saved for the next attempt stay. Returns whether they are gone.
+   */
+  async #discardUnsettled(unitId: UnitId): Promise<boolean> {
+    const { launcher } = this.#dependencies
+    const hasHadToLeave = this.marks.get(unitId) || this.#shedForDisk.get(parseUnitId(unitId)!.jobId) === unitId
+    if (!hasHadToLeave || !this.isDiskFull()) return false
+    if (!this.#directoryOf(unitId)?.readExit() || this.#hasSucceeded(unitId)) return false
+    const order = launcher.orderOf(unitId)
+    if (!order || order.isResumable || order.checkpoint || order.mounts) return false
+    await launcher.whenEnded(unitId)
+    await launcher.forget(unitId)
+    return true
   }
 
   #hasSucceeded(unitId: UnitId): boolean {

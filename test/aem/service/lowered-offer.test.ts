@@ -26,14 +26,22 @@ function workerFor(resource: 'memory' | 'disk') {
   const dataDir = temporaryDirectory()
   const units = new Map<UnitId, { order: UnitOrder; directory: UnitDirectory }>()
   const running = new Set<UnitId>()
-  const [killed, inTransit] = [[] as UnitId[], [] as string[]]
+  const [killed, forgotten, inTransit] = [[] as UnitId[], [] as UnitId[], [] as string[]]
+  const disk = { isFull: false }
   const lending = { limits: {} as OfferLimits, disk: { jobsBytes: Infinity } }
   const jobs = new JobLending({
     ...{ dataDir, lending, log: quiet },
-    launcher: { directoryOf: (id: UnitId) => units.get(id)!.directory, signal: async (id: UnitId) => killed.push(id) },
+    launcher: {
+      directoryOf: (id: UnitId) => units.get(id)!.directory,
+      signal: async (id: UnitId) => killed.push(id),
+      orderOf: (id: UnitId) => units.get(id)!.order,
+      async whenEnded() {},
+      forget: async (id: UnitId) => forgotten.push(id),
+    },
     processLimits: { async apply() {}, async close() {} },
     agent: () => ({ running: () => [...running].map((id) => units.get(id)), async reclaim() {} }),
     copiesInTransit: () => inTransit,
+    isDiskFull: () => disk.isFull,
     ...{ isBackedUp: () => true, discard: async () => false, async clearCaches() {}, async handOver() {} },
   } as never)
   Object.assign(lending, { jobs })
@@ -44,11 +52,11 @@ function workerFor(resource: 'memory' | 'disk') {
     return directory
   }
   return {
-    ...{ jobs, killed, running, inTransit },
+    ...{ jobs, units, disk, killed, forgotten, running, inTransit },
     store: (path: string, size: number) => write(join(dataDir, path), size),
-    run(jobId: JobId, size: number): UnitId {
+    run(jobId: JobId, size: number, changes: Partial<UnitOrder> = {}): UnitId {
       const attempt = units.size + 1
-      const order = { ...orderFor('true'), jobId, attempt, unitId: unitIdOf(jobId, attempt, 0) }
+      const order = { ...orderFor('true', changes), jobId, attempt, unitId: unitIdOf(jobId, attempt, 0) }
       mkdirSync(join(dataDir, 'units'), { recursive: true })
       const directory = UnitDirectory.create(join(dataDir, 'units'), order)
       if (resource === 'disk') write(directory.work, size)
@@ -149,4 +157,20 @@ test('a unit that the owner has suspended is evicted even if its stop cannot be 
   expect(jobs.noteExit(paused, exit)).toContain('taken back by its owner')
   expect(jobs.noteExit(paused, { kind: 'exited', code: 0 })).toBeUndefined()
   expect(jobs.noteExit(other, exit)).toBeUndefined()
+})
+
+test.each([
+  ['deletes a unit that has had to leave', {}, true],
+  ['keeps it if there is room to log its end', { isFull: false }, false],
+  ['keeps it while it runs', { code: undefined }, false],
+  ['keeps it if it succeeded', { code: 0 }, false],
+  ['keeps it if its files may still be saved', { changes: { isResumable: true } }, false],
+])('on a full disk, the limit %s', async (_what, differences, isDeleted) => {
+  const { isFull, code, changes } = { isFull: true, code: 143, changes: {}, ...differences }
+  const { units, disk, forgotten, run, offer } = workerFor('disk')
+  const unitId = run(JOB, 3, changes)
+  disk.isFull = isFull
+  if (code !== undefined) units.get(unitId)!.directory.markExited(code)
+  await offer(2)
+  expect(forgotten).toEqual(isDeleted ? [unitId] : [])
 })
