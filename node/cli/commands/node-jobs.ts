@@ -6,6 +6,7 @@ import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
 import { findJobRoute } from './isolation.ts'
+import { printWarnings } from './offer.ts'
 import { readDelayMs } from './offer-flags.ts'
 
 /** The part of the job plugin's sample that is shown. */
@@ -53,6 +54,7 @@ export async function evictJob(session: Session, [job]: readonly string[], flags
   session.output.document(report)
   if (forMs === 0) session.output.line(`${job} may run on this machine again`)
   else printEvictions(session, report.evictions?.slice(-1))
+  printWarnings(session, report)
 }
 
 function printEvictions({ output }: Session, evictions: LendingReport['evictions'] = []): void {

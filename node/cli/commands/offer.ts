@@ -30,7 +30,7 @@ export async function offerNode(session: Session, _args: readonly string[], flag
   output.line(`move     jobs ${when}${condition}`)
   if (report.offer.when === undefined) output.line('when     always')
   printState(session, report)
-  for (const warning of report.warnings) output.progress(`warning: ${warning}`)
+  printWarnings(session, report)
   if (change) await warnOfOtherGrids(session)
 }
 
@@ -44,7 +44,9 @@ export async function pauseNode(session: Session, _args: readonly string[], flag
     ...(typeof length === 'string' && { forMs: unitDurationFlagMs('--for', length) }),
     ...(typeof moveAfter === 'string' && { moveAfterMs: readDelayMs(moveAfter, '--move-after') }),
   }
-  printState(session, await send<LendingReport>(session, 'POST', '/node/pause', request))
+  const report = await send<LendingReport>(session, 'POST', '/node/pause', request)
+  printState(session, report)
+  printWarnings(session, report)
   session.output.progress(`end the pause with \`${commandPrefix(session.globals)} node resume\``)
   await warnOfOtherGrids(session)
 }
@@ -53,6 +55,7 @@ export async function pauseNode(session: Session, _args: readonly string[], flag
 export async function resumeNode(session: Session): Promise<void> {
   const report = await send<LendingReport>(session, 'DELETE', '/node/pause')
   printState(session, report)
+  printWarnings(session, report)
   if (report.pause)
     session.output.progress(
       `to lend the machine now, run \`${commandPrefix(session.globals)} node offer --when always\``,
@@ -70,6 +73,10 @@ export function describeOffer({ offer, resources, storeBytes, pause }: LendingRe
     offer.when === undefined ? 'at all times' : `when ${offer.when}`,
   ]
   return `${parts.filter(Boolean).join(', ')}${pause ? `; now ${inLocalTime(pause.reason)}` : ''}`
+}
+
+export function printWarnings({ output }: Session, { warnings }: LendingReport): void {
+  for (const warning of warnings) output.progress(`warning: ${warning}`)
 }
 
 function printState({ globals, output }: Session, report: LendingReport): void {

@@ -184,7 +184,7 @@ describe('a full disk', () => {
     expect(readFileSync(stat, 'utf8')).toContain(') T ')
     await machine.json('node', 'offer', '--when', 'always')
     expect(readFileSync(stat, 'utf8')).not.toContain(') T ')
-    await machine.json('node', 'pause', '--move-after', '0')
+    expect((await machine.run('node', 'pause', '--move-after', '0')).stderr).toContain('not saved')
     await until('the job is gone', () => !existsSync(stat))
 
     disk.free()
