@@ -1,16 +1,13 @@
 import { asRoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { isFinal, LABELS_COUNT_MAX, submittedIdOf, type JobFields } from '../protocol/index.ts'
+import { isFinal, LABELS_COUNT_MAX, RUN_LABELS, submittedIdOf, type JobFields } from '../protocol/index.ts'
 import type { Job, JobList } from '../service/index.ts'
 import { findJob, requestJson, shortId } from '../client/index.ts'
 import { recordListedReruns, rerunsOf, type Repetition } from './runs.ts'
 
 /** Links the runs of a job in the grid, with labels, so that each of the member's machines finds them. */
 
-/** The label that names the job which a rerun and all runs before it repeat. */
-const FIRST_RUN_LABEL = 'roost/first-run'
-/** The label that names the run of which a partial rerun repeats some elements. */
-const PART_OF_LABEL = 'roost/part-of'
+const { first: FIRST_RUN_LABEL, partOf: PART_OF_LABEL } = RUN_LABELS
 /** How far the clocks of two controllers may differ. */
 const SKEW_MS_MAX = 60 * 60_000
 

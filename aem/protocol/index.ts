@@ -257,6 +257,7 @@ export {
   moduleAttributes,
   EARLIER_JOBS_MAX,
   earlierJobFor,
+  RUN_LABELS,
   SAME_ELEMENT,
   readDescription,
   requirementOf,

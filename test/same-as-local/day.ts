@@ -22,6 +22,8 @@ interface Command {
   readonly subfolder?: string
   readonly flags?: readonly string[]
   readonly elementsCount?: number
+  /** Runs the sweep on the grid with `$FAILS` set, and then repeats its failed elements without it. */
+  readonly failsFirst?: boolean
   readonly midway?: readonly Incident[]
 }
 
@@ -69,8 +71,13 @@ const EDITS = [
 
 const runOf = (command: string): Run => ({ type: 'run', command, worker: 0, isDetached: false, settleMs: 0 })
 
-/** Every day ends with jobs that move files, also to places that are not fetched. */
+/** Every day ends with a sweep that needs a repair, and with jobs that move files, also to places that are not fetched. */
 const EVENING: readonly Step[] = [
+  {
+    ...runOf('i=$ROOST_ARRAY_INDEX; if [ "$FAILS" = $i ]; then echo half | tee $i.a >$i.b; exit 1; fi; echo $i >$i.a'),
+    elementsCount: 3,
+    failsFirst: true,
+  },
   runOf('echo first >first.pt; echo second >second.pt; make >/dev/null'),
   runOf('mv first.pt renamed.pt; make clean'),
   runOf('mv second.pt "$(mktemp)"; exit 1'),

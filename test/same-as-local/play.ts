@@ -173,6 +173,12 @@ class Player {
       ...(run.elementsCount ? ['--array', `1-${run.elementsCount}`] : []),
       ...(run.flags ?? []),
     ]
+    if (run.failsFirst) {
+      await roost('run', '--detach', ...flags, '--env', 'FAILS=2', run.command)
+      await roost('wait', '@last')
+      const repeated = await roost('rerun', '@last', '--failed', '--env', 'FAILS=')
+      return { ...repeated, status: repeated.status || (await roost('get', '@last')).status }
+    }
     if (!run.isDetached) return roost('run', ...flags, run.command)
     const submitted = await roost('run', '--detach', ...flags, run.command)
     if (submitted.status !== 0) return submitted

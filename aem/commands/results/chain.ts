@@ -17,6 +17,7 @@ import { findJob, itemFileOf, requestJson, shortId, type Submittable } from '../
 import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
 import { withoutChangedResults } from './changed-results.ts'
+import { warnOfNewerResults } from './newer-results.ts'
 import { ownPlan } from './plan.ts'
 import { fitToStoredFolder } from './stored-chain.ts'
 
@@ -74,6 +75,7 @@ export async function withEarlierResults(
   if (listed.length > EARLIER_JOBS_MAX)
     context.output.progress(`${name} sees only the files of the last ${EARLIER_JOBS_MAX} jobs in its chain`, 'warning')
   const raw = mergeFields(job.raw as JobFields, { stage: { results: listed.slice(-EARLIER_JOBS_MAX) } })
+  await warnOfNewerResults(context, { ...job, raw }, pipeline)
   return withoutChangedResults(context, { ...job, raw }, pipeline)
 }
 

@@ -6,6 +6,7 @@ import { Destination, Journal, listResults, staysInside, type ResultEntry } from
 import { selectFiles } from '../../data/folders/scan/index.ts'
 import { shortId, type Submittable } from '../../client/index.ts'
 import { findPlan } from './plan.ts'
+import { currentResultsOf } from './repeated-elements.ts'
 import { filesText } from './report.ts'
 import { resultSource } from './source.ts'
 
@@ -67,7 +68,8 @@ async function listFetched(
     const plan = await findPlan(context, id).catch((thrown: unknown) => {
       if (asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
     })
-    const listing = plan && (await listResults(resultSource(context, id), plan.units, {}))
+    const units = plan && (await currentResultsOf(context, plan)).plan.units
+    const listing = units && (await listResults(resultSource(context, id), units, {}))
     const entries = listing?.failures.length === 0 ? listing.entries.map(({ entry }) => entry) : undefined
     if (entries || isWhole) fetched.push({ reference, id, hasEnded: plan?.hasEnded ?? true, isWhole, entries })
   }

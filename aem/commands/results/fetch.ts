@@ -20,15 +20,17 @@ import {
 } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId } from '../../client/index.ts'
+import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
 import { findPlan, unitDirectory } from './plan.ts'
+import { currentResultsOf, warnOfOldFiles, type CurrentResults } from './repeated-elements.ts'
 import { FetchReport, filesText } from './report.ts'
 import { folderPath, isSubmitDirectory } from './submit-directory.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
 import { staleItemsError } from './stale-items.ts'
 
-interface FetchOptions extends Pick<BringBackOptions, 'pipeline'> {
+interface FetchOptions extends Pick<BringBackOptions, 'pipeline'>, Partial<Pick<CurrentResults, 'repeatedElements'>> {
   readonly to: string
   readonly force?: boolean | undefined
   readonly merge?: boolean | undefined
@@ -93,19 +95,25 @@ export async function fetchFolder(
   options: FetchOptions,
   report: FetchReport,
 ): Promise<void> {
+  const fetchCurrent = async (run: ResultPlan, merge: boolean | undefined): Promise<void> => {
+    const { plan: current, repeatedElements } = await currentResultsOf(context, run)
+    await fetchResults(context, current, { ...options, merge, repeatedElements }, report)
+  }
   for (const id of jobOf(plan).after) {
     if (new Journal(context.stateDir, options.to).hasFetched(id)) continue
     const earlier = await findPlan(context, id).catch((thrown: unknown) => report.fail(asRoostError(thrown)))
-    if (earlier?.hasEnded) await fetchResults(context, earlier, { ...options, merge: true }, report)
+    if (earlier?.isArray) await learnRerunsOf(context, [id])
+    if (earlier?.hasEnded) await fetchCurrent(earlier, true)
   }
-  await fetchResults(context, plan, options, report)
+  await fetchCurrent(plan, options.merge)
+  warnOfOldFiles(context, plan, options.to)
 }
 
 /** Downloads the selected results, and adds the outcome to `report`. */
 export async function fetchResults(
   context: CommandContext,
   plan: ResultPlan,
-  { to, force, merge, umask, selection, pipeline, updates = false }: FetchOptions,
+  { to, force, merge, umask, selection, pipeline, repeatedElements, updates = false }: FetchOptions,
   report: FetchReport,
 ): Promise<void> {
   const [job, source] = [jobOf(plan), resultSource(context, plan.id)]
@@ -125,6 +133,7 @@ export async function fetchResults(
     umask,
     displacedFiles,
     partialReruns: partialRerunsOf(context, submittedIdOf(plan.id)),
+    repeatedElements,
     completedRuns: runsCompletedBy(context, submittedIdOf(plan.id)),
     parallel: plan.folder && { pipeline: pipeline ?? [] },
     suffixOf,
@@ -141,7 +150,8 @@ export async function fetchResults(
     report.fail(diskError(thrown, `cannot update ${to}`, 'DIRECTORY_UNWRITABLE'))
   if (plan.folder && plan.hasEnded && !selection) await merging.clearWay().catch(failOnDisk)
   await merging.planDatabases().catch(failOnDisk)
-  const downloaded = await download(source, listing.entries, merging.destination, { directoryOf, onProgress })
+  const variants = isMerged ? await merging.findVariants() : undefined
+  const downloaded = await download(source, listing.entries, merging.destination, { directoryOf, variants, onProgress })
   line?.end()
   const isComplete = listing.failures.length === 0 && downloaded.skipped.every(({ error }) => !error)
   const isFinal = !selection && plan.hasEnded && isComplete

@@ -1,7 +1,7 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
-import type { JobDescription, JobFields } from '../../protocol/index.ts'
+import { RUN_LABELS, type JobDescription, type JobFields } from '../../protocol/index.ts'
 import { jobEnd, requestJson, shortId, type Submittable } from '../../client/index.ts'
 import type { BringBackOptions, BroughtBack } from './fetch.ts'
 
@@ -15,12 +15,22 @@ export async function withEarlierResults(
   original?: JobDescription,
 ): Promise<Submittable> {
   const { after, singleton } = job.raw as JobFields
-  return after || singleton ? (await import('./chain.ts')).withEarlierResults(context, job, pipeline, original) : job
+  if (!after && !singleton) return withStartLabel(context, job)
+  return withStartLabel(
+    context,
+    await (await import('./chain.ts')).withEarlierResults(context, job, pipeline, original),
+  )
 }
 
 /** Lets the folder stand in for the earlier jobs whose fetched results the user has changed (changed-results.ts). */
 export async function withoutChangedResults(context: CommandContext, job: Submittable): Promise<Submittable> {
-  return (await import('./changed-results.ts')).withoutChangedResults(context, job)
+  return withStartLabel(context, await (await import('./changed-results.ts')).withoutChangedResults(context, job))
+}
+
+/** Labels a partial rerun by the files that it starts with (repeated-elements.ts). It follows every change of those. */
+async function withStartLabel(context: CommandContext, job: Submittable): Promise<Submittable> {
+  const labels = (job.raw as JobFields)['labels'] as JobFields | undefined
+  return labels?.[RUN_LABELS.partOf] ? (await import('./repeated-elements.ts')).withStartLabel(context, job) : job
 }
 
 /** Merges the results of a job that has ended into its folder (fetch.ts). */

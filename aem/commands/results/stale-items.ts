@@ -9,6 +9,7 @@ import type { Job } from '../../service/index.ts'
 import { fetchItems, itemFileOf, listItems, shortId, showJob } from '../../client/index.ts'
 import { rerunsOf } from '../runs.ts'
 import { findPlan } from './plan.ts'
+import { currentResultsOf } from './repeated-elements.ts'
 import { filesText } from './report.ts'
 import { resultSource } from './source.ts'
 
@@ -46,7 +47,7 @@ async function findChange(context: CommandContext, job: Job): Promise<string | u
   for (const jobId of stage.results.map((reference) => earlierJobFor(reference))) {
     // A job that continues an earlier run starts with that run's files.
     if (rerunsOf(context, submittedIdOf(jobId)).includes(job.id)) continue
-    const { units } = await findPlan(context, jobId)
+    const { units } = (await currentResultsOf(context, await findPlan(context, jobId))).plan
     const { entries, failures } = await listResults(resultSource(context, jobId), units, {})
     if (failures[0]) throw failures[0].error
     for (const listed of entries) results.push({ ...listed, jobId })

@@ -3,7 +3,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { diskError, isSafeName } from '../disk/index.ts'
 import { TimeSlice } from '../folders/index.ts'
 import { linkDigest, staysInside, withSuffix, type Destination, type Placement } from './destination.ts'
-import type { FileEntry, LinkEntry } from './entries.ts'
+import type { FileEntry, LinkEntry, ResultEntry } from './entries.ts'
 import { FileDecoder } from './frames.ts'
 import {
   FILES_PER_REQUEST_MAX,
@@ -19,6 +19,8 @@ export interface DownloadOptions {
   readonly directoryOf?: ((unit: ResultUnit) => string) | undefined
   /** Also creates links that lead outside. They are harmless in a sandbox, whose unit could create them itself. */
   readonly keepsAllLinks?: boolean
+  /** The results whose names belong to elements in other runs of their array, so that they need a suffix. */
+  readonly variants?: ReadonlySet<ResultEntry> | undefined
   readonly onProgress?: (doneBytes: number, totalBytes: number) => void
 }
 
@@ -131,9 +133,12 @@ class Downloader implements Download {
     digest: string,
   ): Target<Entry> | undefined {
     const versions = this.#versions.get(name) ?? new Set()
-    if (versions.has(digest)) return undefined
-    this.#versions.set(name, versions.add(digest))
-    const isVariant = versions.size > 1
+    const isTaken = this.#options.variants?.has(listed.entry) ?? false
+    // The same contents from a repeated element do not count, because they give way to its rerun's.
+    const version = isTaken ? `variant ${digest}` : digest
+    if (versions.has(version)) return undefined
+    this.#versions.set(name, versions.add(version))
+    const isVariant = isTaken || versions.size > 1
     const suffix = `.roost-${unitLabel(listed.unit).replaceAll(' ', '-')}`
     return { ...listed, isVariant, name: isVariant ? withSuffix(name, suffix) : name }
   }

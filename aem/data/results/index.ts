@@ -21,6 +21,7 @@ export { directoryIdentityOf } from './journal-file.ts'
 export { Merge, type FetchedJob } from './merge.ts'
 export {
   cachesIn,
+  elementOf,
   FILES_PER_REQUEST_MAX,
   listResults,
   listWithCaches,

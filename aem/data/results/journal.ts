@@ -75,6 +75,11 @@ export class Journal implements EarlierResults {
     return [...this.#own.records.values()].filter(({ isProvisional }) => isProvisional)
   }
 
+  /** Returns the records of the files and links that were fetched into this directory, without old versions. */
+  fileRecords(): JournalRecord[] {
+    return [...this.#own.records.values()].filter(({ digest, isSetAside }) => digest !== undefined && !isSetAside)
+  }
+
   includes(name: string, stats: Stats): boolean {
     const path = join(this.directory, name)
     if (stats.isDirectory()) {

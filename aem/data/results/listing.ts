@@ -1,5 +1,5 @@
 import { asRoostError, errorFromRecord, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
-import type { UnitId } from '../../protocol/index.ts'
+import { parseElementId, parseUnitId, type UnitId } from '../../protocol/index.ts'
 import type { ListLine, ResultEntry, Selection } from './entries.ts'
 
 export const UNITS_PER_REQUEST_MAX = 250
@@ -137,6 +137,11 @@ export async function inBatches<Item>(
     for (let at = 0; at < group.length; at += size)
       tasks.push(semaphore.run(() => handle(group.slice(at, at + size) as [Item, ...Item[]])))
   await Promise.all(tasks)
+}
+
+/** Returns a unit's array element, even if only that element was requested. */
+export function elementOf(unitId: UnitId = ''): number | undefined {
+  return parseElementId(parseUnitId(unitId)?.jobId ?? '')?.element
 }
 
 /** Returns a name such as `unit 1`, `element 7` or `element 7 unit 1`. */

@@ -1,6 +1,6 @@
 import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseElementId, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
+import { parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
 import { DATABASE_SUFFIXES, isWithin } from '../disk/index.ts'
 import { parentOf } from '../folders/index.ts'
 import { findDatabases, type DatabasePart } from './databases.ts'
@@ -8,6 +8,7 @@ import {
   Destination,
   isTornCopy,
   isUnchangedInput,
+  linkDigest,
   type Decision,
   type DestinationOptions,
   type LocalFile,
@@ -16,7 +17,7 @@ import type { DisplacedFiles } from './displaced-files.ts'
 import type { ResultEntry } from './entries.ts'
 import { hasLostData, identityOf, type JournalRecord } from './journal-file.ts'
 import type { Journal } from './journal.ts'
-import { cachesIn, type ListedEntry, type ResultUnit } from './listing.ts'
+import { cachesIn, elementOf, type ListedEntry, type ResultUnit } from './listing.ts'
 
 export interface FetchedJob {
   readonly id: JobId
@@ -34,6 +35,8 @@ interface MergeOptions extends Omit<DestinationOptions, 'policy'> {
   readonly displacedFiles: Pick<DisplacedFiles, 'keep'>
   /** The later jobs that repeat some of the job's elements. */
   readonly partialReruns?: readonly JobId[]
+  /** The elements that those have started. */
+  readonly repeatedElements?: ReadonlySet<number | undefined> | undefined
   /** The earlier runs that supply the elements which the job does not repeat. */
   readonly completedRuns?: readonly JobId[]
   /** Makes a result of a job that ran in parallel a conflict. `pipeline` has the jobs that were submitted together. */
@@ -126,6 +129,26 @@ export class Merge {
         applied.flatMap(({ local }) => local ?? []),
       )
     }
+  }
+
+  /** Finds the results whose names an element in another run of the array has taken, with other contents. */
+  async findVariants(): Promise<Set<ResultEntry>> {
+    const variants = new Set<ResultEntry>()
+    const { partialReruns = [], completedRuns = [] } = this.#options
+    if (partialReruns.length + completedRuns.length === 0) return variants
+    const digests = new Map<string, string | undefined>()
+    for (const entry of this.#writers.keys()) {
+      if (entry.type !== 'file' && entry.type !== 'link') continue
+      const { name } = entry
+      const known = this.#journal.recordOf(name)
+      if (!known || known.digest === (entry.type === 'file' ? entry.sha256 : linkDigest(entry.target))) continue
+      const isFromOtherRerun = partialReruns.includes(submittedIdOf(known.job)) && !this.#isFromRerun(known, entry)
+      if (!isFromOtherRerun && !this.#isFromOtherElement(known)) continue
+      if (!digests.has(name))
+        digests.set(name, this.destination.statsOf(name) && (await this.destination.inspect(name))?.digest)
+      if (digests.get(name) === known.digest) variants.add(entry)
+    }
+    return variants
   }
 
   /** Frees the names of earlier results that a job which has ended turned from files into directories, or the reverse. */
@@ -238,10 +261,11 @@ export class Merge {
     return parallel.pipeline.includes(job) || stats.mtimeMs > this.#job.submittedAtMs
   }
 
-  /** A partial rerun replaces the results of the same element, and has already been merged with any that were here. */
+  /** A partial rerun replaces the results of the elements that it repeats. */
   #isFromRerun({ job, unit, isSetAside }: JournalRecord, entry: ResultEntry): boolean {
     if (isSetAside || !this.#options.partialReruns?.includes(submittedIdOf(job))) return false
-    return elementOf(unit) === elementOf(this.#writers.get(entry)?.unitId) || this.#journal.hasFetched(this.#job.id)
+    const element = elementOf(this.#writers.get(entry)?.unitId)
+    return element === elementOf(unit) || (this.#options.repeatedElements?.has(element) ?? false)
   }
 
   /** A partial rerun is sent the results of the other elements, which it would not have seen in the first run. */
@@ -351,10 +375,6 @@ export class Merge {
   #isFromSuccessor({ job }: JournalRecord): boolean {
     return this.#journal.jobRecordOf(job)?.after?.some((earlier) => isPartOf(this.#job.id, earlier)) ?? false
   }
-}
-
-function elementOf(unitId: UnitId = ''): number | undefined {
-  return parseElementId(parseUnitId(unitId)?.jobId ?? '')?.element
 }
 
 function isGap(entry: ResultEntry): boolean {

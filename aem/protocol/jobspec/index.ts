@@ -105,6 +105,7 @@ export {
   type Logins,
   EARLIER_JOBS_MAX,
   earlierJobFor,
+  RUN_LABELS,
   SAME_ELEMENT,
 } from './staging/index.ts'
 export { gpuConditionIn, gpuConditionsFor, type GpuLimits } from './gpu-build.ts'

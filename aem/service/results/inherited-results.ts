@@ -10,6 +10,7 @@ import {
   PagedListing,
   type ListedEntry,
   type ReplacePolicy,
+  type ResultEntry,
   type ResultSource,
   type ResultUnit,
 } from '../../data/results/index.ts'
@@ -17,7 +18,7 @@ import { encodeStatement } from '../http/index.ts'
 import { FolderEdits } from './folder-edits.ts'
 import type { ResultCall } from './held-results.ts'
 import { ParallelWrites, type ParallelWrite } from './parallel-writes.ts'
-import { findOtherElementsFiles } from './partial-reruns.ts'
+import { areDifferent, findOtherElementsFiles, withoutReplacedUnits } from './partial-reruns.ts'
 import type { JobOutline, ResultPlans } from './result-plans.ts'
 import type { ResultRouter } from './result-router.ts'
 
@@ -40,6 +41,7 @@ interface Dependencies {
 
 /** What the jobs that were applied so far mean for the next one. */
 interface Chain {
+  readonly jobIds: readonly JobId[]
   readonly listings: PagedListing[]
   /** By the id of each job or whole array. Empty with an overlay. */
   readonly outlines: ReadonlyMap<JobId, JobOutline>
@@ -65,7 +67,7 @@ export async function inheritResults(
   const edits = new FolderEdits(sandbox)
   if (order.folder?.here && outlines.size > 0)
     await edits.scan(Math.min(...[...outlines.values()].map(({ submittedAtMs }) => submittedAtMs)))
-  const chain: Chain = { listings: [], outlines, edits }
+  const chain: Chain = { jobIds, listings: [], outlines, edits }
   for (const jobId of jobIds) {
     const call: ResultCall = { jobId, submission, signal, caller: { via: 'process' } }
     warnings.push(await withRetries(jobId, signal, () => apply(dependencies, order, sandbox, call, chain)))
@@ -91,7 +93,7 @@ async function apply(
   { overlay }: UnitOrder,
   sandbox: string,
   call: ResultCall,
-  { listings, outlines, edits }: Chain,
+  { jobIds, listings, outlines, edits }: Chain,
 ): Promise<string[]> {
   const source: ResultSource = {
     list: (request) => router.list(request, call),
@@ -99,7 +101,9 @@ async function apply(
       yield* await router.read(request, call)
     },
   }
-  const units = await plans.unitsOf(call.jobId, call.signal)
+  const unitsOf = (id: JobId): Promise<ResultUnit[]> => plans.unitsOf(id, call.signal)
+  const started = await unitsOf(call.jobId)
+  const units = await withoutReplacedUnits(started, jobIds.slice(listings.length + 1), outlines, unitsOf)
   const exited = units.filter(({ hasExited }) => hasExited)
   const listing = await (overlay ? listOverlay(source, exited) : PagedListing.of(source, exited, { hashes: true }))
   const lostEdits = new Set<string>()
@@ -113,19 +117,22 @@ async function apply(
   })
   const nameOf = (id: JobId): string => outlines.get(id)!.name
   if (!overlay) await requireNoConflicts(new ParallelWrites(listings, nameOf).find(listing, destination))
-  const spared = await findOtherElementsFiles(units, listing, overlay ? [] : listings, nameOf)
+  const others = await findOtherElementsFiles(started, listing, listings, outlines)
+  let hasSpared = false
   const slice = new TimeSlice()
   for (const { entry } of listing) {
-    if (entry.type === 'deleted' && !spared.has(entry.name))
+    if (entry.type === 'deleted' && others.has(entry.name)) hasSpared = true
+    else if (entry.type === 'deleted')
       await destination.remove(entry, { isForced: Boolean(overlay) || edits.wasSentLater(entry) })
     if (slice.isOver) await slice.next()
   }
   const warnings = [exited.length < units.length ? ['the files of its unfinished units are not included'] : []]
-  if (spared.size > 0) warnings.push(['the results of other elements that it deleted are kept'])
-  for (const { entries } of listing.pages()) warnings.push(await applyPage(source, entries, destination))
+  if (hasSpared) warnings.push(['the results of other elements that it deleted are kept'])
+  for (const { entries } of listing.pages()) warnings.push(await applyPage(source, entries, destination, others))
+  // The worker cannot tell an edit from a result that was fetched while the job ran.
   warnings.push(
     [...lostEdits].map(
-      (name) => `wrote ${JSON.stringify(name)} after you edited it, so this job does not see your edit`,
+      (name) => `wrote ${JSON.stringify(name)} later than the version in your folder, so this job gets the later one`,
     ),
   )
   if (!overlay) await edits.add(listing, outlines.get(submittedIdOf(call.jobId))!.submittedAtMs)
@@ -150,13 +157,17 @@ async function requireNoConflicts(conflicts: AsyncIterable<ParallelWrite>): Prom
   if (first) throw new ParallelWriteError(first, count - 1)
 }
 
-/** Downloads entries, and returns warnings. Throws `TRANSFER_FAILED` if a file does not arrive. */
+/** Downloads entries, and returns warnings. They leave `others` in place. Throws `TRANSFER_FAILED` if a file does not arrive. */
 async function applyPage(
   source: ResultSource,
   entries: readonly ListedEntry[],
   destination: Destination,
+  others: ReadonlyMap<string, ResultEntry>,
 ): Promise<string[]> {
-  const { placed, skipped } = await download(source, entries, destination, { keepsAllLinks: true })
+  const isVariant = (entry: ResultEntry): boolean =>
+    others.has(entry.name) && areDifferent(entry, others.get(entry.name)!)
+  const variants = new Set(entries.map(({ entry }) => entry).filter(isVariant))
+  const { placed, skipped } = await download(source, entries, destination, { keepsAllLinks: true, variants })
   const failed = skipped.find(({ entry, error }) => error && entry.type !== 'skipped')
   if (failed) throw new RoostError('TRANSFER_FAILED', `${JSON.stringify(failed.entry.name)}: ${failed.reason}`)
   return [

@@ -41,7 +41,7 @@ export interface ResultPlansDependencies extends Pick<
   localUnitIds(arrayId: JobId): Promise<readonly UnitId[]>
 }
 
-export type JobOutline = Pick<Job, 'name' | 'submittedAtMs'>
+export type JobOutline = Pick<Job, 'name' | 'labels' | 'submittedAtMs'>
 
 type StartedUnit = Pick<ResultUnit, 'unitId' | 'node' | 'hasExited'>
 
@@ -106,10 +106,10 @@ export class ResultPlans {
     return chooseUnits(id, [...started.values()], attempt)
   }
 
-  /** Returns a job's name and time of submission, which any member may read. */
+  /** Returns a job's name, labels and time of submission, which any member may read. */
   async outlineOf(id: JobId): Promise<JobOutline> {
-    const { name, submittedAtMs } = await this.#dependencies.remoteJobs.look(id)
-    return { name, submittedAtMs }
+    const { name, labels, submittedAtMs } = await this.#dependencies.remoteJobs.look(id)
+    return { name, labels, submittedAtMs }
   }
 
   /** Returns the nodes on which units of a job, array or element have exited. */

@@ -206,6 +206,77 @@ test('rerun --failed continues each element from its newest run', async () => {
   expect(got.stdout, outcome.stderr).toBe('1\n2\n1\n2\n3\n')
 })
 
+/** Element 2 writes two chunks and fails, until the file `fixed` exists. Then it writes the first, unless that is there. */
+const CHUNKS = {
+  'el.sh': `i=$ROOST_ARRAY_INDEX
+    if [ $i = 2 -a ! -e fixed ]; then echo old | tee 2a.part >2b.part; exit 1; fi
+    [ -e "$i"a.part ] || echo $i >"$i"a.part`,
+}
+const SHOW_CHUNKS = `roost run ${REMOTE} --here --after $R 'cat *.part'`
+
+test.each(['$J --failed', '$J"_2"', '$J --failed --same'])(
+  'rerun %s replaces all files of an element that was not fetched',
+  async (what) => {
+    const project = new Project(owner, CHUNKS)
+    const outcome = await project.sh(
+      `J=$(roost run ${REMOTE} -d --here --array 1-2 'test -z "$OK" || touch fixed; sh el.sh'); roost wait $J >&2
+      R=$(roost rerun -d ${what} --env OK=1) && ${SHOW_CHUNKS} && ${SHOW_CHUNKS} && cat *.part &&
+      roost get $J --to ../$J >&2 && cat ../$J/*.part`,
+    )
+    expect(outcome, outcome.stderr).toMatchObject({ status: 0, stdout: '1\n2\n'.repeat(4) })
+    expect(outcome.stderr).not.toMatch(/changed here|still has/)
+  },
+)
+
+test('the fetched files that a repeated element was sent stay among its results, and are named', async () => {
+  const project = new Project(owner, CHUNKS)
+  const outcome = await project.sh(
+    `roost run ${REMOTE} --here --array 1-2 sh el.sh; touch fixed
+    roost rerun @last --failed && roost get @last --to all >&2 && cat all/*.part`,
+  )
+  expect(outcome, outcome.stderr).toMatchObject({ status: 0, stdout: '1\nold\nold\n' })
+  expect(outcome.stderr).toContain('still has 2 files (2a.part, 2b.part) from an earlier run')
+})
+
+test('a repeated element continues from its files after the time limit, also for get and a dependant', async () => {
+  const project = new Project(owner, {
+    'el.sh': 'i=$ROOST_ARRAY_INDEX; [ -e "$i"a.part ] && exec cp "$i"a.part "$i"b.part; echo $i >"$i"a.part; sleep 60',
+  })
+  const outcome = await project.sh(
+    `J=$(roost run ${REMOTE} -d --here --resume --time 3s --array 1-1 sh el.sh); roost wait $J >&2
+    R=$(roost rerun -d $J --failed --time 0:01:00) && ${SHOW_CHUNKS} && cat *.part`,
+  )
+  expect(outcome, outcome.stderr).toMatchObject({ status: 0, stdout: '1\n1\n'.repeat(2) })
+})
+
+test.each(['roost get $J', ':'])("a repeated element keeps another one's version of a file after `%s`", async (get) => {
+  const project = new Project(owner, {
+    'el.sh': 'i=$ROOST_ARRAY_INDEX; [ $i = 1 -o -e fixed ] && echo $i >result',
+  })
+  const outcome = await project.sh(
+    `J=$(roost run ${REMOTE} -d --here --array 1-2 sh el.sh); (roost wait $J; ${get}) >&2; touch fixed
+    roost rerun $J --failed; for _ in 1 2; do roost get $J >&2; echo $? $(cat result result.*); done`,
+  )
+  expect(outcome.stdout, outcome.stderr).toMatch(/^(7 (1 2|2 1)\n){2}$/)
+  expect(outcome.stderr).toContain('units wrote different contents to 1 file (result)')
+})
+
+test("a dependant is warned if another job's newer result hides its predecessor's", async () => {
+  const project = new Project(owner, {})
+  const run = `roost run ${REMOTE} --here`
+  const first = (await project.sh(`${run} -d 'echo a >model; echo x >same' && roost wait @last >&2`)).stdout.trim()
+  await project.sh(`${run} 'echo b >model; echo x >same'`)
+  const read = `${run} -d --after ${first} cat model >&2 && roost wait @last >&2 && roost logs @last`
+  const hidden = await project.sh(read)
+  expect(hidden.stdout).toBe('b\n')
+  expect(hidden.stderr).toMatch(new RegExp(`gets 1 file \\(model\\) from job \\w+, not from job ${first.slice(0, 10)}`))
+  const repaired = await project.sh(`roost get ${first} model --force >&2 && ${read}`)
+  expect(repaired, repaired.stderr).toMatchObject({
+    stdout: 'a\n',
+    stderr: expect.not.stringContaining('not from job'),
+  })
+})
+
 test('a dependant refuses a partial rerun whose other elements have no note', async () => {
   const project = new Project(owner, {
     'jobs.yaml': pipeline({ name: 'el', run: 'pwd', array: '1-2' }, { run: 'pwd', after: 'el' }),

@@ -5,6 +5,16 @@ export const EARLIER_JOBS_MAX = 200
 /** Follows an array's id to name the element with the same index as the reading one. */
 export const SAME_ELEMENT = '_%a'
 
+/** The labels that link the runs of a job. Any member can read them, so they also tell a worker which results count. */
+export const RUN_LABELS = {
+  /** Names the job which a rerun and all runs before it repeat. */
+  first: 'roost/first-run',
+  /** Names the run of which a partial rerun repeats some elements. */
+  partOf: 'roost/part-of',
+  /** Marks a partial rerun that started without the files of its elements' earlier runs, which it therefore replaces. */
+  startsOver: 'roost/starts-over',
+} as const
+
 /** Parses `stage.results`: the jobs whose results are applied to the sandbox before a unit starts, oldest first. */
 export function readEarlierJobs(stage: FieldReader): { readonly results?: readonly string[] } {
   const value = stage.take('results')

@@ -1,4 +1,4 @@
-export { EARLIER_JOBS_MAX, earlierJobFor, readEarlierJobs, SAME_ELEMENT } from './earlier-jobs.ts'
+export { EARLIER_JOBS_MAX, earlierJobFor, readEarlierJobs, RUN_LABELS, SAME_ELEMENT } from './earlier-jobs.ts'
 export {
   folderOrder,
   folderOrderOf,

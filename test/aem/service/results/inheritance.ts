@@ -14,16 +14,20 @@ export const SUBMITTED_AT_MS = 1e12 - 60_000
 
 export const jobIdAt = (at: number): string => 'abc'[at]!.repeat(26)
 
-/** Applies the results of arrays to a sandbox, and returns the warnings. Each file has the number of its element. */
+/** Applies the results of arrays to a sandbox, and returns the warnings. Each file has the number of its element. All but the first array have `labels`. */
 export function inherit(
   sandbox: string,
   jobs: readonly Elements[],
-  { name = undefined as string | undefined } = {},
+  { labels = {} as Record<string, string> } = {},
 ): Promise<string[]> {
   const elementsOf = (id: string): Elements => jobs['abc'.indexOf(id[0]!)]!
   const elementOf = (unitId: string): string => /_(\d)/.exec(unitId)![1]!
   const plans = {
-    outlineOf: async (id: string) => ({ name: name ?? id, submittedAtMs: SUBMITTED_AT_MS }),
+    outlineOf: async (id: string) => ({
+      name: id,
+      labels: id === jobIdAt(0) ? {} : labels,
+      submittedAtMs: SUBMITTED_AT_MS,
+    }),
     unitsOf: async (id: string) =>
       elementsOf(id).map((_, element) => ({
         unitId: `${id}_${element}.1.0`,

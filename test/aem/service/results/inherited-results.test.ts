@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { ResultEntry } from '../../../../aem/data/results/index.ts'
 import { LISTING_PAGE_COUNT } from '../../../../aem/data/results/paged-listing.ts'
+import { treeOf } from '../../data/results/tree.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 import { inherit, jobIdAt, SUBMITTED_AT_MS } from './inheritance.ts'
 
@@ -50,14 +51,41 @@ test('a file that a job has deleted does not conflict with a later one', async (
   expect(readFileSync(join(sandbox, 'm'), 'utf8')).toBe('1')
 })
 
+const PARTIAL = { 'roost/first-run': jobIdAt(0), 'roost/part-of': jobIdAt(0) }
+const STARTS_OVER = { ...PARTIAL, 'roost/starts-over': 'true' }
+
 test.each([
-  { what: 'a partial rerun', name: 'sweep', left: ['other'] },
-  { what: 'another array', name: undefined, left: [] },
-])('after $what has deleted the results of two elements, $left is left', async ({ name, left }) => {
+  { what: 'a partial rerun that starts over', labels: STARTS_OVER, left: ['new', 'other'] },
+  { what: 'a partial rerun that continues', labels: PARTIAL, left: ['new', 'old', 'other'] },
+  {
+    what: 'the rerun of another array',
+    labels: { ...STARTS_OVER, 'roost/first-run': jobIdAt(2) },
+    left: ['new', 'old', 'other'],
+  },
+])('after $what, $left is left', async ({ labels, left }) => {
+  const sandbox = temporaryDirectory()
+  await inherit(sandbox, [[[file('old', 'one')], [file('other', 'two')]], [[file('new', 'one')]]], { labels })
+  expect(readdirSync(sandbox)).toEqual(left)
+})
+
+test.each([
+  { labels: PARTIAL, tree: { m: '1', 'm.roost-element-0': '0' } },
+  { labels: {}, tree: { m: '0' } },
+])("an array with $labels that rewrites another element's file leaves $tree", async ({ labels, tree }) => {
+  const sandbox = temporaryDirectory()
+  const rewritten = { ...file('m', 'two'), base: { bytes: 1, mtimeMs: 1e12 } }
+  await inherit(sandbox, [[[], [file('m', 'one')]], [[rewritten]]], { labels })
+  expect(treeOf(sandbox)).toEqual(tree)
+})
+
+test.each([
+  { what: 'a partial rerun', labels: PARTIAL, left: ['other'] },
+  { what: 'another array', labels: {}, left: [] },
+])('after $what has deleted the results of two elements, $left is left', async ({ labels, left }) => {
   const sandbox = temporaryDirectory()
   const base = { bytes: 1, mtimeMs: 1e12 }
   const deletions = ['partial', 'other'].map((path): ResultEntry => ({ type: 'deleted', name: path, base }))
-  await inherit(sandbox, [[[file('partial', 'one')], [file('other', 'two')]], [deletions]], { name })
+  await inherit(sandbox, [[[file('partial', 'one')], [file('other', 'two')]], [deletions]], { labels })
   expect(readdirSync(sandbox)).toEqual(left)
 })
 
@@ -92,6 +120,6 @@ test('warns of an edit that a job has overwritten, but not of older or newer fil
   const base = { bytes: 1, mtimeMs: SUBMITTED_AT_MS - 5_000 }
   const written = Object.keys(seconds).map((name) => ({ ...file(name, 'one'), base }))
   expect(await inherit(sandboxWith(seconds), [[written]])).toEqual([
-    `job ${jobIdAt(0)}: wrote "edited" after you edited it, so this job does not see your edit`,
+    `job ${jobIdAt(0)}: wrote "edited" later than the version in your folder, so this job gets the later one`,
   ])
 })
