@@ -72,7 +72,7 @@ export async function learnReruns(context: CommandContext, job: Job): Promise<vo
 }
 
 async function workersOf(context: CommandContext, id: string): Promise<string[]> {
-  const { findPlan } = await import('./results/plan.ts')
+  const { findPlan } = await (await import('./results/index.ts')).loadResultFiles()
   // Without them, a rerun is left out with a warning.
   const plan = await findPlan(context, id).catch(() => undefined)
   return plan?.units.map(({ node }) => node) ?? []
