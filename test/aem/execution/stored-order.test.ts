@@ -10,7 +10,11 @@ const counting = (length: number): Uint8Array => Uint8Array.from({ length }, (_,
 
 function orderWith(bytes: (length: number) => Uint8Array): UnitOrder {
   const plain = { volume: 'plain', atMs: 1, nonce: bytes(16), signature: bytes(64) }
-  return { unitId: 'unit', loans: [plain, { ...plain, volume: 'secret', key: bytes(32) }] } as unknown as UnitOrder
+  return {
+    unitId: 'unit',
+    limits: {},
+    loans: [plain, { ...plain, volume: 'secret', key: bytes(32) }],
+  } as unknown as UnitOrder
 }
 
 test.each([

@@ -92,7 +92,13 @@ test("a dry run reports the last admin's only machine: as an obstacle to `node r
     network: { self },
     nodes: { list: () => [], get: () => undefined },
     groups: {
-      recovery: { retiring: new Set(), obeyedOwnerOrders: [], reports: async () => [], unreplicated: () => [] },
+      recovery: {
+        retiring: new Set(),
+        obeyedOwnerOrders: [],
+        reports: async () => [],
+        unreplicated: () => [],
+        dormantKinds: () => [],
+      },
     },
     workload: () => undefined,
     outdated: () => [],

@@ -20,7 +20,15 @@ test('a live machine is removed only once its results have moved', async () => {
       vo: { roster: { view }, admin: { previewRevocation() {}, setRetiring: (id: string) => retiring.add(id) } },
       network: { self, peerFetch },
       nodes: { list: () => [], find: async () => ({ candidates: [{ attributes: {} }] }) },
-      groups: { recovery: { retiring, obeyedOwnerOrders: [], reports: async () => [], unreplicated: () => [] } },
+      groups: {
+        recovery: {
+          retiring,
+          obeyedOwnerOrders: [],
+          reports: async () => [],
+          unreplicated: () => [],
+          dormantKinds: () => [],
+        },
+      },
       workload: () => ({ evacuation: { moveResults } }),
       membership: { revoke: async () => ({}) },
       outdated: () => [],
