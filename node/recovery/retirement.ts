@@ -191,6 +191,10 @@ export class Retirement {
     else report.moving.push(...unreplicated)
     if (report.state === 'retiring' && (!own?.isRetiring || runningCount === undefined))
       report.moving.push(`a confirmation from ${name}`)
+    if (own?.dormantKinds?.length)
+      report.warnings.push(
+        `${name} has replicas of ${own.dormantKinds.join(', ')} that cannot move, because their plugin does not run there`,
+      )
     if (own?.hasSetAside)
       report.obstacles.push(`${name} has changes that a recovery left out; run \`roost recover\` there`)
   }

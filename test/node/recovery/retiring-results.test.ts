@@ -26,7 +26,7 @@ test('a live machine is removed only once its results have moved', async () => {
           obeyedOwnerOrders: [],
           reports: async () => [],
           unreplicated: () => [],
-          dormantKinds: () => [],
+          dormantKinds: () => ['tally'],
         },
       },
       workload: () => ({ evacuation: { moveResults } }),
@@ -36,7 +36,10 @@ test('a live machine is removed only once its results have moved', async () => {
   const retirement = new Retirement(partsOf('n1'), 'n2', new Set())
   const advance = () => retirement.advance({ force: false })
 
-  expect(await advance()).toMatchObject({ state: 'retiring', warnings: ['n2: held for n0'] })
+  expect(await advance()).toMatchObject({
+    state: 'retiring',
+    warnings: ['n2: held for n0', expect.stringContaining('replicas of tally that cannot move')],
+  })
   expect(await advance()).toMatchObject({ state: 'retiring', moving: ['the results of finished units: 2'] })
   Object.assign(results, { pendingCount: 0, losses: ['no room'] })
   await expect(advance()).rejects.toMatchObject({ code: 'CONFLICT', data: { obstacles: ['no room'] } })
