@@ -128,7 +128,7 @@ test('a handle that did not submit a job warns of its results, and fetches them 
   const job = await client.job((await client.run('cp input copy', { here: true, directory })).id)
   await job.wait()
   expect([treeOf(directory)['copy'], job.warnings]).toEqual([undefined, [expect.stringContaining('not fetched')]])
-  await job.wait({ download: true })
+  await job.download()
   expect(treeOf(directory)['copy']).toBe('a')
 })
 

@@ -12,10 +12,7 @@ export interface WaitOptions {
   readonly timeoutMs?: number
   /** Throws `UNIT_FAILED`, with the job as `data.job`, unless it succeeds. Default: true. */
   readonly check?: boolean
-  /**
-   * Brings back the results of a job that was submitted with `here`. By default, only the handle that submitted it does,
-   * and any other adds to `warnings`.
-   */
+  /** Brings back the results of a job that this handle submitted with `here`. Any other handle warns. Default: true. */
   readonly download?: boolean
 }
 
@@ -65,13 +62,13 @@ export class JobHandle {
   }
 
   /** Waits for the job to end, also across a restart of the daemon. */
-  async wait({ timeoutMs = Infinity, check = true, download }: WaitOptions = {}): Promise<Job> {
+  async wait({ timeoutMs = Infinity, check = true, download = true }: WaitOptions = {}): Promise<Job> {
     const job = await this.#untilEnded(performance.now() + timeoutMs)
     const { here, shared } = job.description?.stage ?? {}
-    const hasResults = this.#isDownloadDue && here && !shared && job.startedAtMs !== undefined
-    if (hasResults && download === undefined && !this.#isSubmitter)
-      this.#warnings.push(`the results of job ${job.id} were not fetched; use wait({ download: true })`)
-    else if (hasResults && download !== false) {
+    const hasResults = download && this.#isDownloadDue && here && !shared && job.startedAtMs !== undefined
+    if (hasResults && !this.#isSubmitter)
+      this.#warnings.push(`the results of job ${job.id} were not fetched; call download()`)
+    else if (hasResults) {
       try {
         this.#warnings.push(...(await this.download()).warnings)
         this.#isDownloadDue = false

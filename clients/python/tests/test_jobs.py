@@ -98,7 +98,7 @@ def test_a_found_job_warns_of_its_results_and_fetches_them_on_request(grid, tmp_
     job.wait()
     assert "were not fetched" in caplog.text
     assert not (tmp_path / "copy").exists()
-    job.wait(download=True)
+    job.download()
     assert (tmp_path / "copy").read_text() == "a"
 
 

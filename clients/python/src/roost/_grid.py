@@ -83,7 +83,7 @@ class Grid:
 
     def job(self, id: str | int) -> Job:
         """Looks up a job by its id, a prefix of it, or its number."""
-        return Job(self.api, self.api.get(f"/jobs/{segment(str(id))}")["id"])
+        return Job(self.api, self.api.get(f"/jobs/{segment(str(id))}")["id"], is_found=True)
 
     def list_jobs(
         self, *, all: bool = False, labels: Mapping[str, str] | None = None, node: str | None = None

@@ -64,12 +64,12 @@ class JobFile:
 class Job:
     """A handle to a job. The job continues if the handle or this program goes away."""
 
-    def __init__(self, api: Api, id: str, *, is_here: bool | None = None) -> None:
+    def __init__(self, api: Api, id: str, *, is_here: bool = False, is_found: bool = False) -> None:
         self.id = id
         self._api = api
         self._route = f"/jobs/{segment(id)}"
-        #: None if another handle submitted the job, until this one has downloaded its results.
         self._owes_download = is_here
+        self._is_found = is_found
 
     def __repr__(self) -> str:
         return f"<roost.Job {self.id}>"
@@ -77,10 +77,10 @@ class Job:
     def status(self) -> JobStatus:
         return status_from(self._api.get(self._route))
 
-    def wait(self, timeout: float | None = None, *, check: bool = True, download: bool | None = None) -> JobStatus:
+    def wait(self, timeout: float | None = None, *, check: bool = True, download: bool = True) -> JobStatus:
         """Waits for the job to end. If it was submitted with `here=True` and succeeds, downloads its results.
 
-        A handle from `Grid.job` downloads them only with `download=True`, and by default logs a warning instead.
+        A handle from `Grid.job` logs a warning instead; call `download` for them.
 
         Raises `JobFailedError` if the job does not succeed, unless `check` is false. Raises `TimeoutError` after
         `timeout` seconds, and leaves the job running.
@@ -94,14 +94,13 @@ class Job:
             data = {"id": self.id, "state": status.state, "exit_code": status.exit_code}
             tail = "" if "array" in status.details else self._stderr_tail()
             raise JobFailedError("UNIT_FAILED", message, tail or f"see `roost show {self.id}`", data=data)
-        if status.state == "done" and download is not False:
+        if status.state == "done" and download:
             stage = status.details.get("description", {}).get("stage", {})
-            is_unfetched = self._owes_download is None and stage.get("here") and not stage.get("shared")
-            if self._owes_download or (is_unfetched and download):
+            if self._owes_download:
                 self.download()
                 self._owes_download = False
-            elif is_unfetched:
-                log.warning("roost: the results of job %s were not fetched; use wait(download=True)", self.id)
+            elif self._is_found and stage.get("here") and not stage.get("shared"):
+                log.warning("roost: the results of job %s were not fetched; call download()", self.id)
         return status
 
     def why(self) -> str:

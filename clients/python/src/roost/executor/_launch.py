@@ -115,7 +115,7 @@ class Launcher:
         if not self._unfit:
             for warning in reply["warnings"]:
                 _warn_once(warning)
-        return Job(self._api, reply["id"], is_here=False), key
+        return Job(self._api, reply["id"]), key
 
     def connect(self, job: Job, key: str, on_waiting: Callable[[str], None]) -> Link:
         """Waits until a worker is ready. `on_waiting` receives the reason for a delay, from time to time."""
