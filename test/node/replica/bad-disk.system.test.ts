@@ -75,10 +75,7 @@ describe('a member whose disk is full', () => {
     full.daemon.stderr!.on('data', (text: string) => (output += text))
     disk.fill()
     for (let count = 0; count < 20; count++) expect(await put(first, 'fills', `key ${count}`)).toEqual({ text: LARGE })
-    await until(
-      'the error is logged',
-      async () => output.includes('replica storage failed') && output.includes('DISK_FULL'),
-    )
+    await until('the error is logged', async () => output.includes('a replica failed') && output.includes('DISK_FULL'))
     disk.free()
     await hasAll(full, 'fills', incarnation)
   })
