@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { isFinal, type JobState } from '../../aem/protocol/index.ts'
 import { asRoostError, errorFromRecord, type ErrorRecord, RoostError } from '../../overlay/error/index.ts'
 import type { Children } from './child.ts'
-import { type JobOptions, NO_NODE_CODE, writeJobFolder } from './job-folder.ts'
+import { type JobOptions, NO_NODE_CODE, withGivenPaths, writeJobFolder } from './job-folder.ts'
 import { failure, type Outcome, OUTPUT_CHARS_MAX, parseOutcome, type Run } from './outcome.ts'
 
 /** The number of elements that one `roost wait` asks about. */
@@ -112,7 +112,7 @@ export class GridSweep {
       this.#outputs.set(run, output)
       output[stream] = Buffer.concat([output[stream], Buffer.from(base64, 'base64')]).subarray(-OUTPUT_CHARS_MAX)
       const outcome = parseOutcome(run.key, output.stdout.toString())
-      if (outcome !== undefined) this.#finish(run, outcome)
+      if (outcome !== undefined) this.#finish(run, withGivenPaths(outcome, run.task))
     })
   }
 

@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib'
 import { shellWord } from '../../overlay/error/index.ts'
 import { fileIn, inputsOf, pathOf, readWithImports } from './inputs.ts'
 import { HEAP_FLAG, memoryFor, WORKER_COMMAND } from './local.ts'
-import type { Run } from './outcome.ts'
+import type { Outcome, Run } from './outcome.ts'
 import type { Task } from './plan.ts'
 
 /** The exit code of an element whose machine has no suitable Node.js. */
@@ -84,11 +84,26 @@ done
 echo 'this machine cannot run Node.js 24' >&2
 exit ${NO_NODE_CODE}`
 
+function copyOf(file: string): string {
+  return `./inputs${pathOf(file)}`
+}
+
+/** Makes a worker's messages name the inputs as the user did, rather than their copies in the sandbox. */
+export function withGivenPaths(outcome: Outcome, { scenario, given }: Task): Outcome {
+  const files = Object.entries({ ...given, scenario })
+    .flatMap(([name, text]) => fileIn(name, text) ?? [])
+    .filter((file) => existsSync(file))
+  const restore = (text: string): string =>
+    files.reduce((message, file) => message.replaceAll(copyOf(file), () => file), text)
+  if ('error' in outcome) return { error: restore(outcome.error) }
+  return outcome.warnings ? { ...outcome, warnings: outcome.warnings.map(restore) } : outcome
+}
+
 /** Points a run's settings at the copies of its inputs in the sandbox. */
 function relocate(task: Task): Task {
   const move = (name: string, text: string): string => {
     const file = fileIn(name, text)
-    if (file !== undefined) return `./inputs${pathOf(file)}${text.slice(file.length)}`
+    if (file !== undefined) return copyOf(file) + text.slice(file.length)
     return name === 'reuse' ? 'grids/' : text
   }
   const given = Object.fromEntries(Object.entries(task.given).map(([name, text]) => [name, move(name, text)]))
