@@ -29,16 +29,30 @@ export class Lookalikes {
 
   /** Returns the opened entries that best match a copy with these attributes, preferring those in its directory's original. */
   originalsOf(copy: Inode, stat: Stat): Inode[] {
+    const parent = copy.name && this.#originals.get(copy.name.at)
+    const isDirectory = (stat.mode & FILE_TYPE.mask) === FILE_TYPE.directory
+    if (isDirectory) this.#noteNamesakes(copy, [parent, ...this.#alike(copy, stat).map(({ name }) => name?.at)])
+    const alike = this.#alike(copy, stat)
+    const inParent = alike.filter(({ name }) => name && name.at === parent)
+    const best = inParent.length > 0 ? inParent : alike
+    if (isDirectory && best[0] && best.length === 1) this.#originals.set(copy.id, best[0].id)
+    return best
+  }
+
+  #alike(copy: Inode, stat: Stat): Inode[] {
     const matches = this.#keysOf(copy, stat).map((key) =>
       (this.#opened.get(key) ?? []).flatMap((id) => (id === copy.id ? [] : (this.#cache.get(id) ?? []))),
     )
-    const alike = matches.find((originals) => originals.length > 0) ?? []
-    const parent = copy.name && this.#originals.get(copy.name.at)
-    const inParent = alike.filter(({ name }) => name && name.at === parent)
-    const best = inParent.length > 0 ? inParent : alike
-    const isDirectory = (stat.mode & FILE_TYPE.mask) === FILE_TYPE.directory
-    if (isDirectory && best[0] && best.length === 1) this.#originals.set(copy.id, best[0].id)
-    return best
+    return matches.find((originals) => originals.length > 0) ?? []
+  }
+
+  /** rsync may create a directory's copy before it opens the original, which it has only looked up so far. */
+  #noteNamesakes(copy: Inode, parents: readonly (number | undefined)[]): void {
+    for (const at of new Set(parents)) {
+      const named = at !== undefined && copy.name && this.#cache.named({ at, path: copy.name.path })
+      const namesake = named && named.id !== copy.id && this.#cache.get(named.id)
+      if (namesake) this.noteOpened(namesake)
+    }
   }
 
   /** Returns the more specific key first. The top directory of a copy may have another name than its original. */

@@ -144,6 +144,17 @@ def code(call, *args):
     expect(output.split('\n')).toEqual(['640 few', '750 few', '640 few', '750 few', '750 many', '640 many'])
   })
 
+  test('tells directories with one mode and time apart by name, although only the wrong one has been opened', async () => {
+    const output = await sh(String.raw`
+      member=12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe
+      fs group v wide $member >&2; fs group v narrow $member >&2; fs mkdir v:/twins; fs chgrp wide v:/twins; cd a/twins
+      mkdir -m 750 secret open; touch -r secret open; sync -f .
+      fs chgrp narrow v:/twins/secret; cd ../../b/twins
+      ls open; stat secret >&2; mkdir copy; mkdir -m 750 copy/secret; touch -r secret copy/secret; sync -f .
+      fs --json stat v:/twins/copy/secret`)
+    expect(JSON.parse(output)).toMatchObject({ mode: 0o750, group: 'narrow' })
+  })
+
   test('refuses to copy files onto themselves through the mount', async () => {
     const output = await sh(`
       mkdir -p a/self/sub; echo only >a/self/sub/f; ln -s a/self outer; ln -s self a/inner
