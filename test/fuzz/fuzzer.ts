@@ -38,6 +38,7 @@ export interface OutcomeStats {
 
 interface Verdict {
   readonly outcome: string
+  readonly isAccepted?: true
   /** How the parser violated its contract, if it did. */
   readonly what?: string
 }
@@ -74,7 +75,8 @@ export class Fuzzer {
     msMax = this.target.isText ? READ_TEXT_MS_MAX : READ_MS_MAX,
   ): Promise<Fault | undefined> {
     this.inputsCount++
-    const { outcome, what } = await this.#try(input, msMax)
+    const { outcome, isAccepted, what } = await this.#try(input, msMax)
+    if (isAccepted) this.acceptedCount++
     if (what !== undefined) return { target: this.target.name, input, what }
     this.#note(outcome, input)
     return undefined
@@ -121,10 +123,9 @@ export class Fuzzer {
         return { outcome: '', what: `the parser reported an internal error: ${thrown.message}` }
       return { outcome: reasonOf(thrown, this.#fields) }
     }
-    this.acceptedCount++
     const outcome = formOf(value)
     const what = this.target.isMessage ? checkRoundTrip(this.target, value) : undefined
-    return what === undefined ? { outcome } : { outcome, what }
+    return what === undefined ? { outcome, isAccepted: true } : { outcome, what }
   }
 
   /** Returns the thread CPU time needed to parse an input, as the better of two runs. */
