@@ -6,9 +6,11 @@ import { startStack } from './stack.ts'
 const ECHO = '/echo'
 
 test('a message takes one write and triggers no window update', async () => {
-  const { stream, counts } = await openEcho()
-  // Warm up until both windows have reached their maximum size.
-  for (let round = 0; round < 50; round++) await echoed(stream, 60_000)
+  const { stream, counts, node, to } = await openEcho()
+  // Yamux enlarges a window, which does take an update, whenever data arrives within four round trips.
+  for (const end of [node, to])
+    for (const each of end.getConnections()[0]!.streams) Object.assign(each, { getRTT: () => -1 })
+  await echoed(stream, 1)
   counts.writes = counts.windowUpdates = 0
   for (let round = 0; round < 50; round++) await echoed(stream, 100)
   // One write in each direction.
