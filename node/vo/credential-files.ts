@@ -48,7 +48,7 @@ export class CredentialFiles {
     const authority = await this.#read(AUTHORITY_CERTIFICATE, CERTIFICATE_BYTES_MAX)
     const grid = await this.#read(GRID, GRID_BYTES_MAX)
     if (authority === undefined || grid === undefined)
-      throw new RoostError('CREDENTIAL_INVALID', `the credentials in ${this.#directory} are incomplete`)
+      throw damaged(`the credentials in ${this.#directory} are incomplete`, this.#directory)
     return { authority, node, ...parseGrid(grid, this.#directory) }
   }
 
@@ -129,7 +129,7 @@ export class CredentialFiles {
       throw mapDiskError(error, path)
     })
     if (bytes !== undefined && bytes.length > bytesMax)
-      throw new RoostError('CREDENTIAL_INVALID', `${path} exceeds the limit of ${bytesMax} bytes`)
+      throw damaged(`${path} exceeds the limit of ${bytesMax} bytes`, this.#directory)
     return bytes && Uint8Array.from(bytes)
   }
 
@@ -158,6 +158,13 @@ function parseGrid(bytes: Uint8Array, directory: string): ReturnType<typeof grid
   try {
     return gridShape(JSON.parse(Buffer.from(bytes).toString('utf8')), GRID)
   } catch (cause) {
-    throw new RoostError('CREDENTIAL_INVALID', `${join(directory, GRID)} is damaged`, { cause })
+    throw damaged(`${join(directory, GRID)} is damaged`, directory, cause)
   }
+}
+
+function damaged(message: string, directory: string, cause?: unknown): RoostError {
+  return new RoostError('CREDENTIAL_INVALID', message, {
+    hint: `restore ${directory} from a backup, or rename it and join again with \`roost join TICKET\``,
+    ...(cause !== undefined && { cause }),
+  })
 }

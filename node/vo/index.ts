@@ -1,5 +1,5 @@
 export { CertificateChecker, fingerprintOf, readAuthority } from './check.ts'
-export { abandonVo, createVo, joinWithTicket, loadVo } from './open.ts'
+export { createVo, joinWithTicket, loadVo } from './open.ts'
 export type { Admission, Invitation, TicketTerms, Vo, VoDependencies } from './vo.ts'
 export { CatchUp } from './catch-up.ts'
 export {

@@ -9,7 +9,7 @@ import {
   ticketPeer,
 } from '../../overlay/index.ts'
 import type { RosterJoinReply, RosterOptions, Plain, Ticket } from '../../overlay/index.ts'
-import { makePrivateDirectory, type DataDirectory } from '../data/index.ts'
+import { makePrivateDirectory } from '../data/index.ts'
 import { createCrypto, loadMemberCertificate, storeMemberCertificate, withSshKeys } from '../keys/index.ts'
 import type { User } from '../keys/index.ts'
 import { Authority, createAuthority, selfSign } from './authority.ts'
@@ -172,14 +172,6 @@ export async function joinWithTicket(parts: VoDependencies, options: JoinOptions
     authorityAddresses: contact.addresses,
   })
   return requireLoaded(await loadVo(parts), fingerprint)
-}
-
-/**
- * Moves a data directory's credentials to `left/` without reading them. Use it if `loadVo` fails, and `Vo.leave`
- * otherwise.
- */
-export async function abandonVo(data: DataDirectory, wallMs: number = Date.now()): Promise<void> {
-  await new CredentialFiles(data).archive(`abandoned-${wallMs}`)
 }
 
 /** Throws `ALREADY_JOINED` if this node is in a grid. A node whose certificate has expired may join any grid again. */

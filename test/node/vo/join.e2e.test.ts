@@ -1,7 +1,7 @@
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { readdirSync, renameSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { abandonVo, createVo, joinWithTicket, loadVo } from '../../../node/vo/index.ts'
+import { createVo, joinWithTicket, loadVo } from '../../../node/vo/index.ts'
 import { ATTEMPTS_PER_PEER_MAX } from '../../../node/vo/joining/attempt-limit.ts'
 import { TICKET_COUNT_MAX } from '../../../node/vo/vo.ts'
 import { loadMemberCertificate } from '../../../node/keys/index.ts'
@@ -372,13 +372,14 @@ describe('leaving', () => {
     expect(ours.fingerprint).toBe(other.vo.fingerprint)
   })
 
-  test('works with unreadable credentials', async () => {
-    const { joined } = await grid()
+  test('is possible with damaged credentials, by renaming them as the error advises', async () => {
+    const { joined, ticket, vo } = await grid()
     const { at } = await joined()
     writeFileSync(at.data.file('vo/grid.json'), '{')
-    await expect(loadVo(at)).rejects.toThrow(coded('CREDENTIAL_INVALID'))
-    await abandonVo(at.data)
-    await abandonVo(at.data)
-    expect(await loadVo(at)).toBeUndefined()
+    const hint = expect.stringContaining(`restore ${at.data.file('vo')} from a backup, or rename it and join again`)
+    await expect(loadVo(at)).rejects.toMatchObject({ code: 'CREDENTIAL_INVALID', hint })
+    renameSync(at.data.file('vo'), at.data.file('vo.damaged'))
+    const again = await joinWithTicket(at, { ticket: await ticket(), request: requestTo(vo, at) })
+    expect(again.fingerprint).toBe(vo.fingerprint)
   })
 })

@@ -9,7 +9,7 @@ import type { SessionDependencies } from '../../../node/daemon/accounts/sessions
 import { createCrypto, signStatement } from '../../../node/keys/index.ts'
 import { guestListener, listenOnSocket } from '../../../node/api/index.ts'
 import { socketFetch } from '../../../node/client/index.ts'
-import { abandonVo, joinWithTicket, loadVo, loginTicketSigner, type Vo } from '../../../node/vo/index.ts'
+import { joinWithTicket, loadVo, loginTicketSigner, type Vo } from '../../../node/vo/index.ts'
 import type { Caller, SignedStatement } from '../../../overlay/contract/index.ts'
 import {
   CREDENTIAL_CONTEXT,
@@ -141,7 +141,7 @@ describe("a login's key", () => {
   test('gives way to a new membership once it has ended', async () => {
     const { vo, first, at, join, sessions } = await withLaptop()
     await sessions.logOut(owner(vo), { targets: ['laptop'] })
-    await abandonVo(at.data)
+    rmSync(at.data.file('vo'), { recursive: true })
     const { ticket } = await vo.issueTicket({ addresses: addressesOf(first) })
     expect((await join(at, ticket)).member?.id).toBe(at.user.id)
   })
