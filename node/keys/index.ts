@@ -15,7 +15,7 @@ export type { Key } from './key.ts'
 export { sha256 } from './node-primitives.ts'
 export { peerIdOf, publicKeyOf } from './peer-id.ts'
 export type { Primitives, Signer } from './primitives.ts'
-export { createRuntime, createRuntimeOn, systemRng } from './runtime.ts'
+export { createRuntime, createRuntimeOn } from './runtime.ts'
 export {
   loadMemberCertificate,
   loginDirectory,

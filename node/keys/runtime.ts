@@ -12,10 +12,6 @@ const POOL_COUNT = 1_024
  * Returns a random source backed by the system's secure generator. A 32-bit seeded generator would balance load just as
  * well, but peers could recover its seed and predict our gossip partners.
  */
-export function systemRng(): Rng {
-  return rngOn(NODE_PRIMITIVES)
-}
-
 function rngOn({ fillRandom }: Primitives): Rng {
   const pool = new Uint32Array(POOL_COUNT)
   let left = 0

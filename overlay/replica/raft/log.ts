@@ -114,13 +114,6 @@ export class ReplicaLog {
     return this.#weights[index - this.#baseIndex - 1]!
   }
 
-  /** Returns the total weight of the entries after `index`. */
-  weightAfter(index: number): number {
-    let weight = 0
-    for (let at = this.#entries.length - 1; at >= index - this.#baseIndex; at--) weight += this.#weights[at]!
-    return weight
-  }
-
   /** Discards entries up to `index`, except for the newest of them up to a total of `keepWeight`. */
   compact(index: number, keepWeight: number): void {
     let through = index

@@ -9,7 +9,6 @@ import {
   peerIdOf,
   publicKeyOf,
   rawPrivateKey,
-  systemRng,
 } from '../../../node/keys/index.ts'
 import type { Plain } from '../../../overlay/index.ts'
 
@@ -97,7 +96,7 @@ test('the real runtime provides clocks and random numbers', () => {
   expect(runtime.self).toBe(key.id)
   expect(runtime.wallMs).toBeGreaterThan(1_700_000_000_000)
   expect(runtime.nowMs).toBeLessThanOrEqual(runtime.nowMs)
-  const rng = systemRng()
+  const { rng } = runtime
   const drawn = Array.from({ length: 3_000 }, () => rng.below(6))
   expect(new Set(drawn)).toEqual(new Set([0, 1, 2, 3, 4, 5]))
   expect(rng.real()).toBeLessThan(1)

@@ -64,7 +64,9 @@ describe('a log', () => {
         expect(log.lastTerm).toBe(terms.at(-1))
         for (let index = 0; index <= terms.length; index++)
           expect(log.termAt(index)).toBe(index < log.baseIndex ? undefined : terms[index])
-        expect(log.weight).toBe(log.weightAfter(log.baseIndex))
+        let weight = 0
+        for (let index = log.baseIndex + 1; index <= log.lastIndex; index++) weight += log.weightAt(index)
+        expect(log.weight).toBe(weight)
         for (let term = 0; term <= (terms.at(-1) ?? 0); term++) {
           const last = terms.findLastIndex((one) => one <= term)
           expect(log.lastAtMost(log.lastIndex, term)).toBe(last < log.baseIndex ? undefined : last)
