@@ -2,7 +2,8 @@ import { join } from 'node:path'
 import { encode } from 'cborg'
 import { expect, onTestFinished, test } from 'vitest'
 import type { JobEvent } from '../../../aem/protocol/index.ts'
-import { DiskArchive, openDatabase } from '../../../aem/store/index.ts'
+import { DiskArchive, openDatabase, openJobLogs, withArchive } from '../../../aem/store/index.ts'
+import { failLevel } from '../../support/failing-level.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 
 const idOf = (number: number): string => String(number).padStart(26, '0')
@@ -26,7 +27,7 @@ async function open({ path = join(temporaryDirectory(), 'database'), bytesMax = 
     await close()
     expect(errors).toEqual([])
   })
-  return { archive, path, close }
+  return { archive, database, path, close }
 }
 
 test('an archived log is readable immediately and after a restart, and an unfinished log is ignored', async () => {
@@ -65,4 +66,27 @@ test('every log is listed once, including those that wait to be written', async 
   const listed = []
   for await (const log of archive.logs()) listed.push(log)
   expect(listed).toEqual(logs)
+})
+
+test('a log that the disk refuses stays readable, and is written with the next one', async () => {
+  const { archive, path, close } = await open()
+  failLevel('_batch')
+  await expect(archive.put(idOf(1), logOf(1))).rejects.toMatchObject({ code: 'DISK_FULL' })
+  expect(await archive.read(idOf(1))).toEqual(logOf(1))
+  await archive.put(idOf(2), logOf(2))
+  await close()
+  expect(await (await open({ path })).archive.ids('0', 5)).toEqual([idOf(1), idOf(2)])
+})
+
+test("a job's log is removed only once it is archived", async () => {
+  const { archive, database, path, close } = await open()
+  const store = withArchive(openJobLogs(database), archive)
+  await store.append(idOf(1), logOf(1))
+  failLevel('_batch')
+  await expect(store.remove(idOf(1))).rejects.toMatchObject({ code: 'DISK_FULL' })
+  expect(await store.read(idOf(1), 1)).toEqual(logOf(1))
+  await store.remove(idOf(1))
+  expect(await store.list()).toEqual([])
+  await close()
+  expect(await (await open({ path })).archive.read(idOf(1))).toEqual(logOf(1))
 })

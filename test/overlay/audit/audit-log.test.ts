@@ -1,6 +1,6 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { FAILURES_PER_MINUTE_MAX } from '../../../overlay/audit/recorder.ts'
-import { pick, type AuditQuery } from '../../../overlay/index.ts'
+import { pick, RoostError, type AuditQuery } from '../../../overlay/index.ts'
 import { SEED } from '../../support/seed.ts'
 import { ALICE, AuditGrid, BOB, type GridOptions } from './audit-grid.ts'
 
@@ -126,6 +126,21 @@ describe('verification', () => {
     await grid.restart(0)
     await grid.record(0, { object: 'next' })
     expect(await grid.objects(1)).toEqual([...FOUR, 'torn', 'next'])
+    expect((await grid.verify(1)).faults).toEqual([])
+  })
+
+  test('a record that neither the journal nor a segment takes is written and copied once there is space', async () => {
+    const grid = await withChain()
+    const disk = grid.disks[0]!
+    using _ = vi.spyOn(disk.journal, 'append').mockImplementationOnce(() => {
+      throw new RoostError('DISK_FULL', 'the journal is full')
+    })
+    disk.isFull = true
+    await grid.record(0, { object: 'delayed' })
+    expect(grid.errors).toMatchObject([{ message: 'the journal is full' }, { message: 'the disk is full' }])
+    disk.isFull = false
+    await grid.sim.run(60_000)
+    expect(grid.holdersOf('delayed')).toEqual([0, 1, 2])
     expect((await grid.verify(1)).faults).toEqual([])
   })
 })

@@ -151,6 +151,32 @@ test('close commits if no journal can be written', async () => {
   expect(volume.texts()).toEqual({ 'tree/a': 'one' })
 })
 
+test('a journal that fills up loses no closed file, and later closes commit', async () => {
+  const volume = new MemoryVolume()
+  const mount = await volume.mount()
+  const tree = await mount.mkdir('tree')
+  await write(mount, tree, 'a', 'one')
+  using _ = vi.spyOn(Journal.prototype, 'append').mockImplementation(() => {
+    throw new RoostError('DISK_FULL', 'full')
+  })
+  await write(mount, tree, 'empty', '')
+  expect(volume.texts()).toEqual({ 'tree/a': 'one', 'tree/empty': '' })
+  await write(mount, tree, 'b', 'two')
+  expect(volume.texts()).toEqual({ 'tree/a': 'one', 'tree/empty': '', 'tree/b': 'two' })
+  expect((await mount.fileSystem.stop()).lostCount).toBe(0)
+  expect(readdirSync(volume.journals)).toEqual([])
+})
+
+test('a replay that cannot write to its journal keeps it, and a retry saves every file once', async () => {
+  for (const step of ['noteSending', 'noteOutcomes'] as const) {
+    const { volume, path } = await crash()
+    using _ = vi.spyOn(Journal.prototype, step).mockRejectedValueOnce(new RoostError('DISK_FULL', 'full'))
+    await expect(volume.replay(path)).rejects.toMatchObject({ code: 'DISK_FULL' })
+    await volume.replay(path)
+    expect([volume.texts(), readdirSync(volume.journals)]).toEqual([TREE, []])
+  }
+})
+
 test('a torn tail is ignored, and any other damage is noticed and set aside', async () => {
   const { volume, path } = await crash()
   const bytes = readFileSync(path)

@@ -69,6 +69,25 @@ test('a revoked member keeps even the appends that had left memory for the store
   expect(text === parts.join('')).toBe(true)
 })
 
+test('a recovered file lists the chunks that neither the local disk nor the stores give back', async () => {
+  const { volume, daemon, file } = await openShared()
+  const obstacle = join(volume.stateDir, 'recovered')
+  writeFileSync(obstacle, '')
+  // Writers wait for uploads once 16 are running.
+  const parts = Array.from({ length: 20 }, (_, at) => Buffer.alloc(MIB, `part ${at};`))
+  for (const [at, part] of parts.entries()) await file.write(at * MIB, part)
+  await file.write(20 * MIB, 'tail')
+  rmSync(obstacle)
+  daemon.code = 'CREDENTIAL_REVOKED'
+  await expect(file.close()).rejects.toThrow('refused')
+  const { text, missing = [] } = volume.recovered()[0]!
+  expect(missing).not.toEqual([])
+  const expected = Buffer.concat([...parts, Buffer.from('tail')])
+  for (const { from, until } of missing) expected.fill(0, from, until)
+  expect(text === expected.toString()).toBe(true)
+  expect(volume.texts()).toEqual({ a: 'old' })
+})
+
 test('after a refusal, a new descriptor gets the error from write, and pages of a mapping are kept', async () => {
   const { volume, mount, file } = await openShared()
   volume.uploadError = new RoostError('DENIED', 'refused')

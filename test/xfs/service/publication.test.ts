@@ -12,6 +12,7 @@ class Publisher {
   readonly kept: CatalogFixture
   readonly #stepsMax: number
   readonly #seen: () => void
+  readonly ending = new AbortController()
   stepsCount = 0
 
   constructor(fixture: CatalogFixture, stepsMax = Infinity, seen: () => void = () => {}) {
@@ -26,7 +27,7 @@ class Publisher {
       by,
       turn,
       files: filesOf(names),
-      signal: new AbortController().signal,
+      signal: this.ending.signal,
     }
     return publish(this.#volume, this.#writer, publishing satisfies Publishing)
   }
@@ -98,6 +99,28 @@ test('a delayed earlier attempt does not replace a later one', async () => {
   await expect(new Publisher(fixture).publish(1, ['old'])).rejects.toMatchObject({ code: 'ESTALE' })
   expect(namesIn(fixture, '/results')).toEqual(['a'])
   expect(namesIn(fixture, '/results/a')).toEqual(['new'])
+})
+
+test("a user's directory that takes the place of the published one at any step is kept", async () => {
+  let refusedCount = 0
+  for (let writtenAt = 1, isOver = false; !isOver; writtenAt++) {
+    const fixture = new CatalogFixture()
+    await new Publisher(fixture).publish(1, ['old'])
+    const publisher: Publisher = new Publisher(fixture, Infinity, () => {
+      if (publisher.stepsCount !== writtenAt || !namesIn(fixture, '/results/a')) return
+      fixture.execute({ type: 'rename', from: { path: '/results/a' }, to: { path: '/moved' } })
+      fixture.execute({ type: 'make-directory', place: { path: '/results/a' }, mode: 0o755 })
+      fixture.write('/results/a/mine', 5)
+    })
+    await publisher.publish(2, ['new']).catch((thrown: unknown) => {
+      expect(thrown).toMatchObject({ code: 'EEXIST' })
+      refusedCount++
+    })
+    expect(namesIn(fixture, '/results')).toEqual(['a'])
+    expect(namesIn(fixture, '/results/a')).toEqual([namesIn(fixture, '/moved') ? 'mine' : 'new'])
+    isOver = publisher.stepsCount < writtenAt
+  }
+  expect(refusedCount).toBeGreaterThan(0)
 })
 
 test("does not replace another publisher's directory", async () => {

@@ -3,7 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { objectHash, openStore, type ObjectStore } from '../../../xfs/store/index.ts'
+import { nodeDisk } from '../../../xfs/store/disk.ts'
+import { openFileStore } from '../../../xfs/store/open-store.ts'
 import type { ObjectName } from '../../../xfs/protocol/index.ts'
+import { failLevel } from '../../support/failing-level.ts'
 
 const CAPACITY_BYTES = 100_000
 
@@ -54,6 +57,40 @@ describe('an object store', () => {
     await expect(put('b'.repeat(60_000))).rejects.toMatchObject({ code: 'STORE_FULL' })
     await store.delete(first)
     await put('b'.repeat(60_000))
+  })
+
+  it('keeps nothing of an object that it could not index, and accepts it later', async () => {
+    await put('first')
+    const { usedBytes } = store.usage
+    failLevel('_batch')
+    failLevel('_open')
+    for (const _failure of ['write', 'reopening'])
+      await expect(put('second')).rejects.toMatchObject({ code: 'DISK_FULL' })
+    expect(await listed()).toEqual([nameOf('first').hash])
+    expect(store.usage).toMatchObject({ usedBytes, objectsCount: 1 })
+    expect(await store.get(await put('second'))).toHaveLength(6)
+  })
+
+  it('keeps an object whose deletion could not be indexed', async () => {
+    const name = await put('first')
+    failLevel('_batch')
+    await expect(store.delete(name)).rejects.toMatchObject({ code: 'DISK_FULL' })
+    expect(await store.get(name)).toHaveLength(5)
+    await store.delete(name)
+    expect(store.usage).toMatchObject({ usedBytes: 0, objectsCount: 0 })
+  })
+
+  it('does not collect an object that was put again while the index could not record it', async () => {
+    let nowMs = 1_000
+    await store.close()
+    const runtime = { disk: nodeDisk, nowMs: () => nowMs, random: () => 0 }
+    store = await openFileStore({ directory, capacityBytes: CAPACITY_BYTES }, runtime)
+    const name = await put('first')
+    nowMs = 2_000
+    failLevel('_batch')
+    await put('first')
+    expect(await store.deleteOlder(name, { beforeMs: 2_000 })).toBe(false)
+    expect(await store.deleteOlder(name, { beforeMs: 2_001 })).toBe(true)
   })
 
   it("lists a volume's objects in hash order, starting after any hash", async () => {

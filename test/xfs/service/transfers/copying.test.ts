@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { RoostError } from '../../../../overlay/index.ts'
 import { copy, type CopyOptions } from '../../../../xfs/service/transfers/copying.ts'
 import { DiskSite } from '../../../../xfs/service/transfers/sites/index.ts'
 import { temporaryDirectory } from '../../../node/data/temporary.ts'
@@ -67,4 +68,46 @@ test('a cancelled move stops, and loses no file', async () => {
   await expect(moving).rejects.toThrow('aborted')
   const places = ['a', 'b', 'c'].flatMap((name) => ['from', 'to'].filter((top) => existsSync(join(home, top, name))))
   expect(places.toSorted()).toEqual(['from', 'from', 'to'])
+})
+
+test('a move that cannot replace an entry keeps both sides, and leaves no temporary file', async () => {
+  const home = prepare('mkdir from to; printf new >from/a; ln -s old to/a')
+  using _ = vi.spyOn(DiskSite.prototype, 'rename').mockRejectedValueOnce(new RoostError('DISK_FULL', 'full'))
+  await expect(move(home)).rejects.toMatchObject({ code: 'DISK_FULL' })
+  expect(readTree(home)).toEqual({ from: { a: 'new' }, to: { a: '-> old' } })
+  await move(home)
+  expect(readTree(home)).toEqual({ to: { a: 'new' } })
+})
+
+test('a move keeps a directory that it cannot create at the destination, and those above it', async () => {
+  const home = prepare('mkdir -p from/a/b to/a; touch from/a/b/kept from/z')
+  using _ = vi.spyOn(DiskSite.prototype, 'makeDirectory').mockRejectedValueOnce(new RoostError('EACCES', 'denied'))
+  await expect(move(home)).rejects.toMatchObject({ code: 'EACCES', data: { paths: [join(home, 'from/a/b')] } })
+  expect(readTree(home)).toEqual({ from: { a: { b: { kept: '' } } }, to: { a: {}, z: '' } })
+  await move(home)
+  expect(readTree(home)).toEqual({ to: { a: { b: { kept: '' } }, z: '' } })
+})
+
+test('a move to a disk without hard links keeps every name as a file, and reports that', async () => {
+  const home = prepare('mkdir from; printf x >from/a; ln from/a from/b')
+  using _ = vi.spyOn(DiskSite.prototype, 'makeHardLink').mockRejectedValue(new RoostError('EPERM', 'not permitted'))
+  await expect(move(home)).rejects.toThrow('is a separate file')
+  expect(readTree(home)).toEqual({ to: { a: 'x', b: 'x' } })
+})
+
+test('a forced move keeps its source if the directory in its way cannot be emptied', async () => {
+  const home = prepare('mkdir -p from to/a; printf new >from/a; printf old >to/a/stuck')
+  using _ = vi.spyOn(DiskSite.prototype, 'remove').mockRejectedValueOnce(new RoostError('EBUSY', 'in use'))
+  await expect(move(home, { isForced: true })).rejects.toThrow(/in use.*cannot replace directory/)
+  expect(readTree(home)).toEqual({ from: { a: 'new' }, to: { a: { stuck: 'old' } } })
+  await move(home, { isForced: true })
+  expect(readTree(home)).toEqual({ to: { a: 'new' } })
+})
+
+test('a copy fails if a stale journal cannot be moved aside, and a retry moves it', async () => {
+  const home = prepare('mkdir from to; printf new >from/a; printf old | tee to/a to/a-wal')
+  using _ = vi.spyOn(DiskSite.prototype, 'rename').mockRejectedValueOnce(new RoostError('EPERM', 'not permitted'))
+  await expect(move(home, { isMove: false })).rejects.toMatchObject({ data: { paths: [join(home, 'to/a-wal')] } })
+  await expect(move(home, { isMove: false })).rejects.toThrow(/kept .*a-wal as /)
+  expect(readTree(join(home, 'to'))).toEqual({ a: 'new', 'a-wal.replaced': 'old' })
 })
