@@ -42,7 +42,6 @@ export class RecoveringLevel extends (Level as unknown as Base) {
     this.#isEnded = true
     clearTimeout(this.#timer)
     await this.#mutex.idle()
-    clearTimeout(this.#timer)
     await this.close()
   }
 
@@ -85,11 +84,13 @@ export class RecoveringLevel extends (Level as unknown as Base) {
    * Reopens the database and retries on a timer. While it is closed, operations fail before they could trigger a retry.
    */
   async #openAgain(): Promise<void> {
+    // A retry that found the database open would clear `#isTorn` without starting a new log.
+    clearTimeout(this.#timer)
     try {
       await this.open()
       this.#isTorn = false
     } catch (error) {
-      this.#timer = setTimeout(() => void this.#openAgain().catch(() => undefined), REOPEN_RETRY_MS)
+      if (!this.#isEnded) this.#timer = setTimeout(() => void this.#openAgain().catch(() => undefined), REOPEN_RETRY_MS)
       throw error
     }
   }
