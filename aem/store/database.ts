@@ -60,18 +60,18 @@ export class Database {
   }
 
   async entries(range: Range): Promise<[string, Uint8Array][]> {
-    await this.#reopening?.catch(() => undefined)
+    await this.#untilReadable()
     return this.#level.iterator(range).all()
   }
 
   /** Reads a key synchronously. Most lookups miss, and using the thread pool would cost ten times as much. */
   async get(key: string): Promise<Uint8Array | undefined> {
-    await this.#reopening?.catch(() => undefined)
+    await this.#untilReadable()
     return this.#level.getSync(key)
   }
 
   async keys(range: Range): Promise<string[]> {
-    await this.#reopening?.catch(() => undefined)
+    await this.#untilReadable()
     return this.#level.keys(range).all()
   }
 
@@ -90,7 +90,7 @@ export class Database {
       await setImmediate()
       const group = this.#nextGroup()
       try {
-        if (this.#isTorn) await (this.#reopening = this.#reopen())
+        if (this.#isTorn) await this.#reopenOnce()
         await this.#writeGroup(group.flatMap(({ writes }) => writes))
         for (const { done } of group) done.resolve()
       } catch (error) {
@@ -119,6 +119,17 @@ export class Database {
       this.#isTorn = true
       throw error
     }
+  }
+
+  /** Retries a reopening that has left the database closed. Many writes start with a read, and would never retry it. */
+  async #untilReadable(): Promise<void> {
+    // A refused reopening leaves the database readable.
+    await this.#reopening?.catch(() => undefined)
+    if (this.#isTorn && this.#level.status !== 'open') await this.#reopenOnce()
+  }
+
+  #reopenOnce(): Promise<void> {
+    return (this.#reopening ??= this.#reopen().finally(() => (this.#reopening = undefined)))
   }
 
   async #reopen(): Promise<void> {

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { UsageRecord } from '../../../aem/protocol/index.ts'
 import { openDatabase, UsageLedger } from '../../../aem/store/index.ts'
+import { failLevel } from '../../support/failing-level.ts'
 import { JOB, usageRecordOf } from '../accounting/records.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 
@@ -73,4 +74,18 @@ test('the limit still holds after many writers have crossed it at once', async (
   await Promise.all(all.slice(0, 20).map((record) => ledger.put([record])))
   await ledger.put(all.slice(20))
   expect((await read(ledger)).length).toBeLessThanOrEqual(10)
+})
+
+test('reads and writes work again after the database has once failed to reopen', async () => {
+  const database = await openDatabase(join(temporaryDirectory(), 'database'))
+  onTestFinished(() => database.close())
+  const ledger = await UsageLedger.open(database, 2)
+  await ledger.put([ended(1)])
+  failLevel('_batch')
+  failLevel('_open')
+  for (const _failure of ['write', 'reopening'])
+    await expect(ledger.put([ended(2)])).rejects.toMatchObject({ code: 'DISK_FULL' })
+  expect(await Promise.all([read(ledger), read(ledger)])).toEqual([[ended(1)], [ended(1)]])
+  await ledger.put([ended(2)])
+  expect(await read(ledger)).toEqual([ended(1), ended(2)])
 })
