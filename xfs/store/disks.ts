@@ -115,9 +115,9 @@ export class Disks {
       await next?.check(() => this.#claim(next))
       if (next?.problem) throw next.problem
       this.#disks = this.#disks.flatMap((one) => (one === disk ? (next ?? []) : one))
-      await this.#save()
+      // The disk is replaced even if this fails, and the next check records it.
+      await this.#save().finally(this.#options.onLoss)
     })
-    this.#options.onLoss()
   }
 
   async close(): Promise<void> {

@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
@@ -85,6 +85,21 @@ test('does not start empty on a mount point until the disk is declared replaced'
   await expect(node.replace(at('one/store'))).rejects.toThrow('in use')
   await fill(node.store)
   expect(await readableCount((await restart()).store)).toBe(40)
+})
+
+test('reports a replaced disk as lost even if that cannot be recorded yet, and records it later', async () => {
+  await restart(['a'])
+  unmount('a')
+  const node = await restart(['a'])
+  renameSync(at('one/disks'), at('record'))
+  writeFileSync(at('one/disks'), '')
+  await expect(node.replace(at('a'))).rejects.toThrow(at('one/disks'))
+  expect(lossesCount).toBe(1)
+  await fill(node.store)
+  rmSync(at('one/disks'))
+  renameSync(at('record'), at('one/disks'))
+  await node.check()
+  expect(await readableCount((await restart(['a'])).store)).toBe(40)
 })
 
 test('adopts an older store, moves it to the configured disks, and follows a disk to a new path', async () => {
