@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, fstatSync, readdirSync, statSync } from 'node:fs'
+import { open, type FileHandle } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { RoostError } from '../../../../overlay/index.ts'
 import { copy, type CopyOptions } from '../../../../xfs/service/transfers/copying.ts'
@@ -68,6 +69,23 @@ test('a cancelled move stops, and loses no file', async () => {
   await expect(moving).rejects.toThrow('aborted')
   const places = ['a', 'b', 'c'].flatMap((name) => ['from', 'to'].filter((top) => existsSync(join(home, top, name))))
   expect(places.toSorted()).toEqual(['from', 'from', 'to'])
+})
+
+test('a move deletes no source before the name of its copy is synced', async () => {
+  const home = prepare('mkdir from; touch from/file; ln from/file from/hard; ln -s file from/link')
+  await using handle = await open(home)
+  let synced: string[] = []
+  using _sync = vi.spyOn(Object.getPrototypeOf(handle), 'sync').mockImplementation(async function (this: unknown) {
+    if (fstatSync((this as FileHandle).fd).ino === statSync(join(home, 'to')).ino)
+      synced = readdirSync(join(home, 'to'))
+  })
+  const { remove } = DiskSite.prototype
+  using _remove = vi.spyOn(DiskSite.prototype, 'remove').mockImplementation((path, type) => {
+    if (type !== 'directory') expect(synced).toContain(basename(path))
+    return remove(path, type)
+  })
+  await move(home)
+  expect(readTree(home)).toEqual({ to: { file: '', hard: '', link: '-> file' } })
 })
 
 test('a move that cannot replace an entry keeps both sides, and leaves no temporary file', async () => {

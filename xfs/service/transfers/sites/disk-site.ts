@@ -81,8 +81,8 @@ export class DiskSite implements Site {
   }
 
   async makeLink(path: string, target: string): Promise<void> {
-    if ((await readlink(path).catch(() => undefined)) === target) return
-    await symlink(target, path).catch(failed(path))
+    if ((await readlink(path).catch(() => undefined)) !== target) await symlink(target, path).catch(failed(path))
+    await syncName(path).catch(failed(path))
   }
 
   async makeHardLink(existing: string, path: string): Promise<void> {
