@@ -98,8 +98,9 @@ async function write(volume: VolumeSession, writer: FileWriter, publishing: Publ
 async function swapIn(volume: VolumeSession, temporaryPath: string, publishing: Publishing): Promise<void> {
   const { directory, signal } = publishing
   const former = `${temporaryPath}.former`
+  // Stopping later could leave the old directory moved away, and nothing in its place.
+  signal.throwIfAborted()
   for (let triesCount = 1; ; triesCount++) {
-    signal.throwIfAborted()
     try {
       return await rename(volume, temporaryPath, directory)
     } catch (thrown) {

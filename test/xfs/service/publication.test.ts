@@ -101,6 +101,20 @@ test('a delayed earlier attempt does not replace a later one', async () => {
   expect(namesIn(fixture, '/results/a')).toEqual(['new'])
 })
 
+test('an attempt that is cancelled at any step leaves a published directory', async () => {
+  for (let cancelledAt = 1, isOver = false; !isOver; cancelledAt++) {
+    const fixture = new CatalogFixture()
+    await new Publisher(fixture).publish(1, ['old'])
+    const later: Publisher = new Publisher(fixture, Infinity, () => {
+      if (later.stepsCount >= cancelledAt) later.ending.abort()
+    })
+    const [{ status }] = await Promise.allSettled([later.publish(2, ['new'])])
+    expect(namesIn(fixture, '/results')).toEqual(['a'])
+    expect(namesIn(fixture, '/results/a')).toEqual([status === 'fulfilled' ? 'new' : 'old'])
+    isOver = !later.ending.signal.aborted
+  }
+})
+
 test("a user's directory that takes the place of the published one at any step is kept", async () => {
   let refusedCount = 0
   for (let writtenAt = 1, isOver = false; !isOver; writtenAt++) {
