@@ -204,7 +204,8 @@ export class GroupDatabase {
   /** Deletes quarantined data that has expired. */
   async purgeQuarantine(nowMs = Date.now()): Promise<void> {
     await purgeQuarantine(this.#level.location, this.#quarantine, { nowMs, log: this.#log })
-    for (const record of [...this.#records.values()]) {
+    // Saving from a copy of the map would bring back a record that has since been deleted or changed.
+    for (const record of this.#records.values()) {
       const { damagedPlace, damagedAtMs = 0, ...rest } = record
       if (damagedPlace === undefined || this.#changing.has(record.group)) continue
       if (nowMs - damagedAtMs < this.#quarantine.keepMs) continue

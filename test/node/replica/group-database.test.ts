@@ -83,3 +83,17 @@ test('the log of a group with a damaged record is neither swept nor given to ano
   await editClosed(path, (level) => level.put(groupKey('group'), record))
   expect((await (await open(path)).load('group')).stored).toMatchObject(FIRST)
 })
+
+test('a purge does not bring back a group that is deleted meanwhile', async () => {
+  const groups = ['a', 'b', 'c', 'd']
+  const { path, database } = await withGroups(...groups)
+  for (const group of groups) await database.quarantine(group)
+  await database.close()
+  let forgetting: Promise<void> | undefined
+  const log = { ...SILENT, info: (): void => void (forgetting ??= reopened.forget('d')) }
+  const reopened: GroupDatabase = await GroupDatabase.open(path, log)
+  onTestFinished(() => reopened.close())
+  await reopened.purgeQuarantine(Infinity)
+  await forgetting
+  expect(reopened.list().map(({ group }) => group)).toEqual(['a', 'b', 'c'])
+})
