@@ -12,6 +12,8 @@ const PUBLISHED_ATTRIBUTE = 'roost.published'
  * retries.
  */
 const TRIES_COUNT_MAX = 5
+/** Marks a replaced directory until it is deleted. */
+const FORMER_SUFFIX = '.former'
 
 /**
  * Publishes a directory atomically. The files are written to a hidden sibling, which is then renamed. A rename cannot
@@ -31,7 +33,8 @@ export async function publish(volume: VolumeSession, writer: FileWriter, publish
     // Remove anything left over from a crash.
     await removeAll(volume, temporaryPath)
     await makeDirectory(volume, temporaryPath)
-    if (before) await copyAccess(volume, directory, temporaryPath)
+    const replaced = before ? directory : await movedAway(volume, parent, prefix)
+    if (replaced !== undefined) await copyAccess(volume, replaced, temporaryPath)
     await write(volume, writer, { ...publishing, directory: temporaryPath })
     await swapIn(volume, temporaryPath, publishing)
   } catch (thrown) {
@@ -63,6 +66,13 @@ function requireReplaceable(there: Published | undefined, { directory, by, turn 
   if (!there || (there.isEmpty && there.by === undefined)) return
   if (there.by !== by) throw posixError('EEXIST', directory)
   if (there.turn > turn) throw posixError('ESTALE', directory, 'a later attempt has already published this directory')
+}
+
+/** Returns the published directory that an attempt moved away just before it crashed, if any. */
+async function movedAway(volume: VolumeSession, parent: string, prefix: string): Promise<string | undefined> {
+  const { entries } = await volume.query('entries', { type: 'list', place: { path: parent }, after: prefix })
+  const former = entries.findLast(({ name }) => name.startsWith(prefix) && name.endsWith(FORMER_SUFFIX))
+  return former && posix.join(parent, former.name)
 }
 
 /** Gives a new directory the permissions of the one that it will replace. */
@@ -97,7 +107,7 @@ async function write(volume: VolumeSession, writer: FileWriter, publishing: Publ
 
 async function swapIn(volume: VolumeSession, temporaryPath: string, publishing: Publishing): Promise<void> {
   const { directory, signal } = publishing
-  const former = `${temporaryPath}.former`
+  const former = temporaryPath + FORMER_SUFFIX
   // Stopping later could leave the old directory moved away, and nothing in its place.
   signal.throwIfAborted()
   for (let triesCount = 1; ; triesCount++) {

@@ -160,3 +160,16 @@ test('a directory keeps its permissions when it is published, and published agai
     })
   }
 })
+
+test('a private directory stays private, wherever an attempt to replace it crashes', async () => {
+  const place = { path: '/results/a' }
+  for (let stepsMax = 0, isOver = false; !isOver; stepsMax++) {
+    const fixture = new CatalogFixture()
+    await new Publisher(fixture).publish(1, ['old'])
+    fixture.execute({ type: 'set', place, mode: 0o700 })
+    const [{ status }] = await Promise.allSettled([new Publisher(fixture, stepsMax).publish(2, ['new'])])
+    await new Publisher(fixture).publish(3, ['new'])
+    expect(fixture.query({ type: 'look', place, isLink: true })).toMatchObject({ entry: { mode: 0o700 } })
+    isOver = status === 'fulfilled'
+  }
+})
