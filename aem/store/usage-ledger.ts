@@ -120,8 +120,8 @@ export class UsageLedger implements LedgerStore {
 
   async #drop(): Promise<void> {
     const keys = await this.#database.keys({ gt: `${PREFIX}!`, lt: END, limit: DROPPED_COUNT })
-    this.#count -= keys.length
     await this.#database.write(keys.map((key): Write => ({ type: 'del', key })))
+    this.#count -= keys.length
   }
 }
 
