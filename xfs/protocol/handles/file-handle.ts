@@ -185,14 +185,15 @@ export class FileHandle {
         buffered.underlay &&= { ...buffered.underlay, bytes: buffered.underlay.bytes.subarray(0, lastBytes) }
       }
       const dropped = [...this.#dirty.chunks.keys()].filter((number) => number * OBJECT_BYTES_MAX >= sizeBytes)
-      const isInDraft = dropped.some((number) => !this.#buffered.has(number) && !this.#unregistered.has(number))
+      // The draft keeps a chunk's earlier contents even if the chunk has been changed since.
+      const mayBeInDraft = this.#draft !== undefined && dropped.some((number) => this.#dirty.chunks.get(number)?.stored)
       this.#dirty.truncate(sizeBytes)
       for (const number of dropped) {
         this.#buffered.delete(number)
         this.#unregistered.delete(number)
       }
       // A chunk cannot be removed from a draft, so start a new draft.
-      if (isInDraft) this.#abandonDraft()
+      if (mayBeInDraft) this.#abandonDraft()
     })
   }
 

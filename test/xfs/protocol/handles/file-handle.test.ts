@@ -30,6 +30,19 @@ const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 const fails = (code: string) => expect.objectContaining({ code })
 
+/** Writes the first byte of each of 16 chunks, which makes the handle upload them and register them in a draft. */
+async function markChunks(handle: FileHandle, mark: string): Promise<void> {
+  for (let index = 0; index < 16; index++) await handle.write(index * MIB, bytesOf(mark))
+}
+
+/** Returns the first byte of each chunk of a file, as another machine sees it. */
+async function marksOf(path: string): Promise<string> {
+  const handle = await open(2, path)
+  let marks = ''
+  for (let at = 0; at < (await handle.sizeBytes()); at += MIB) marks += textOf(await handle.read(at, 1))
+  return marks
+}
+
 /** A model of a file: its non-zero bytes by offset, and its size. */
 interface Content {
   readonly bytes: ReadonlyMap<number, number>
@@ -127,6 +140,18 @@ describe('a handle', () => {
       await other.close()
       await one.close()
       expect(textOf(await (await open(2, '/uploaded')).read(0, MIB))).toBe('bb-c-a\0\0')
+    })
+  })
+
+  test('does not bring back a truncated chunk that it had uploaded and then changed again', async () => {
+    await run(async () => {
+      const handle = await open(0, '/regrown')
+      await markChunks(handle, 'a')
+      await handle.write(15 * MIB, bytesOf('b'))
+      await handle.truncate(15 * MIB)
+      await handle.truncate(15 * MIB + 1)
+      await handle.close()
+      expect(await marksOf('/regrown')).toBe(`${'a'.repeat(15)}\0`)
     })
   })
 
