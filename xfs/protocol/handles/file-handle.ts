@@ -405,7 +405,13 @@ export class FileHandle {
     while (this.#unregistered.size > leftCount) {
       const named = [...this.#unregistered].slice(0, REGISTERED_COUNT_MAX)
       const draft = this.#draft !== undefined && { map: this.#draft }
-      this.#draft = (await this.#volume.execute('staged', { type: 'draft', ...draft, ...this.#placed(named) })).map
+      try {
+        this.#draft = (await this.#volume.execute('staged', { type: 'draft', ...draft, ...this.#placed(named) })).map
+      } catch (thrown) {
+        // The draft has expired, or a commit whose reply was lost has used it up.
+        if (asRoostError(thrown).code === 'ESTALE') this.#abandonDraft()
+        throw thrown
+      }
       for (const number of named) this.#unregistered.delete(number)
     }
   }
@@ -417,12 +423,12 @@ export class FileHandle {
   async #commit(): Promise<Entry> {
     if (this.#file && this.#dirty.isEmpty) return this.#file.entry
     for (let triesCount = 1; ; triesCount++) {
-      await this.#reuploadStale()
-      if (!this.#isRebased) await this.#rebase()
-      await this.#uploadBuffered()
-      await this.#register(REGISTERED_COUNT_MAX)
       const { version, sizeBytes } = this.#file?.entry ?? { version: 0, sizeBytes: 0 }
       try {
+        await this.#reuploadStale()
+        if (!this.#isRebased) await this.#rebase()
+        await this.#uploadBuffered()
+        await this.#register(REGISTERED_COUNT_MAX)
         const { entry } = await this.#volume.execute('entry', {
           type: 'amend',
           place: this.#place,

@@ -1,5 +1,5 @@
-import { beforeAll, describe, expect, test } from 'vitest'
-import { Abort, seededRng } from '../../../../overlay/index.ts'
+import { beforeAll, describe, expect, test, vi } from 'vitest'
+import { Abort, RoostError, seededRng } from '../../../../overlay/index.ts'
 import { Simulation } from '../../../../sim/engine/index.ts'
 import { FilesGrid, VOLUME, type FileDaemon } from '../../../../sim/files/index.ts'
 import { digestOf } from '../../../../sim/files/object-disk.ts'
@@ -33,6 +33,17 @@ const fails = (code: string) => expect.objectContaining({ code })
 /** Writes the first byte of each of 16 chunks, which makes the handle upload them and register them in a draft. */
 async function markChunks(handle: FileHandle, mark: string): Promise<void> {
   for (let index = 0; index < 16; index++) await handle.write(index * MIB, bytesOf(mark))
+}
+
+/** Syncs a handle of the first machine. The catalog commits the changes, but its reply does not arrive. */
+async function syncWithoutReply(handle: FileHandle): Promise<void> {
+  const { volume } = daemons[0]!
+  const execute = volume.execute.bind(volume)
+  using _spy = vi.spyOn(volume, 'execute').mockImplementationOnce(async (type, command) => {
+    await execute(type, command)
+    throw new RoostError('GROUP_UNREACHABLE', 'no reply', { certain: false })
+  })
+  await expect(handle.sync()).rejects.toEqual(fails('GROUP_UNREACHABLE'))
 }
 
 /** Returns the first byte of each chunk of a file, as another machine sees it. */
@@ -152,6 +163,28 @@ describe('a handle', () => {
       await handle.truncate(15 * MIB + 1)
       await handle.close()
       expect(await marksOf('/regrown')).toBe(`${'a'.repeat(15)}\0`)
+    })
+  })
+
+  test('can repeat a large sync whose reply was lost', async () => {
+    await run(async () => {
+      const handle = await open(0, '/repeated')
+      await markChunks(handle, 'a')
+      await syncWithoutReply(handle)
+      await handle.close()
+      expect(await marksOf('/repeated')).toBe('a'.repeat(16))
+    })
+  })
+
+  test('starts a new draft after a write has found that the old one is gone', async () => {
+    await run(async () => {
+      const handle = await open(0, '/redrafted')
+      await markChunks(handle, 'a')
+      await syncWithoutReply(handle)
+      await expect(markChunks(handle, 'b')).rejects.toEqual(fails('ESTALE'))
+      await handle.write(16 * MIB, bytesOf('c'))
+      await handle.close()
+      expect(await marksOf('/redrafted')).toBe(`${'b'.repeat(16)}c`)
     })
   })
 
