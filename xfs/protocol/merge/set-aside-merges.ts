@@ -66,6 +66,8 @@ export class SetAsideMerges {
   readonly #dependencies: SetAsideMergesDependencies
   readonly #mutex = new Mutex()
   readonly #attempts = new Map<string, Attempts>()
+  /** The records that could not be stored yet. A repeated merge would no longer find their conflicts. */
+  readonly #unsaved = new Map<string, MergeRecord>()
   readonly #ciphers = new Map<string, ChunkCipher>()
   readonly #stopping = new Abort()
 
@@ -179,9 +181,13 @@ export class SetAsideMerges {
       (info.format ?? 0) >= MERGE_FORMAT ? await volume.query('merged', { type: 'merged', source: id }) : undefined
     const states = (await branches?.read(id, merged?.ends)) as SetAsideBranch<Catalog> | undefined
     if (!states) return undefined
-    const before = this.#records().find((one) => one.id === id && one.lastIndex === states.lastIndex)
+    const before = [...this.#unsaved.values(), ...this.#records()].find(
+      (one) => one.id === id && one.lastIndex === states.lastIndex,
+    )
     const record = before?.refused.length === 0 ? before : await this.#mergeStates(id, states, volume, before)
+    this.#unsaved.set(id, record)
     await records.write({ merges: [...this.#records().filter((one) => one.id !== id), record] })
+    this.#unsaved.delete(id)
     const counts = { mergedCount: record.mergedCount, conflictsCount: record.conflicts.length }
     host.log.info({ volume: name, ...counts, refusedCount: record.refused.length }, 'merged a set-aside replica')
     if (record.refused.length === 0 && !this.#isKept(record)) await branches?.discard(id)

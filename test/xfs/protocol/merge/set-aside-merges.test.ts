@@ -1,6 +1,12 @@
 // @module-tag slow
 import { expect, test } from 'vitest'
-import { isOwnersToGive, type PeerId, type Rebuild, type RecoveryOrders } from '../../../../overlay/index.ts'
+import {
+  isOwnersToGive,
+  RoostError,
+  type PeerId,
+  type Rebuild,
+  type RecoveryOrders,
+} from '../../../../overlay/index.ts'
 import { Simulation } from '../../../../sim/engine/index.ts'
 import { FileMachine, memberAt } from '../../../../sim/files/file-machine.ts'
 import { VOLUME, type FileDaemon } from '../../../../sim/files/index.ts'
@@ -47,10 +53,16 @@ async function cutOffOwner() {
       for (const id of among) groupsAt(id).recovery.follow({ rebuilds: [], retiring: new Set(), ...orders })
       await sim.run(SETTLE_MS)
     },
-    startMerges(id: PeerId): SetAsideMerges {
+    startMerges(id: PeerId, disk = { isFull: false }): SetAsideMerges {
       const { volumes, reader, writer, parts } = daemonAt(id)
       let stored: MergeRecords | undefined
-      const records = { read: () => stored, write: async (next: MergeRecords) => void (stored = next) }
+      const records = {
+        read: () => stored,
+        async write(next: MergeRecords) {
+          if (disk.isFull) throw new RoostError('DISK_FULL', 'the disk is full')
+          stored = next
+        },
+      }
       const merges = new SetAsideMerges({ host: parts.host as DataHost, volumes, reader, writer, records })
       void merges.run()
       return merges
@@ -178,6 +190,27 @@ test('a merge applies groups and settings, names what it leaves out, and keeps t
     '.snap/submitted/draft': 'first',
     '.snap/trash/draft': 'second',
   })
+})
+
+test('a merge whose record cannot be stored still reports its conflicts after the retry', async () => {
+  const { sim, ids, as, plan, order, groupsAt, startMerges } = await cutOffOwner()
+  const [owner, away] = ids
+  await as(away, (user) => user.put({ '/both': 'away' }))
+  const ownerRebuilds = (await plan()).map((rebuild) => ({ ...rebuild, owner }))
+  await order([owner], { ownerRebuilds })
+  await as(owner, (user) => user.put({ '/both': 'owner' }))
+  sim.network.heal()
+  await order(ids, { ownerRebuilds })
+  const disk = { isFull: true }
+  const merges = startMerges(away, disk)
+  await sim.run(SETTLE_MS)
+  expect(merges.notes()).toMatchObject([{ detail: expect.stringContaining('the disk is full') }])
+  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)).toBe(true)
+
+  disk.isFull = false
+  await sim.run(2 * SETTLE_MS)
+  expect(merges.notes()).toMatchObject([{ detail: expect.stringContaining('saved as home:/both.conflict-') }])
+  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)).toBe(false)
 })
 
 test('no replica obeys a member who does not own the volume, and no other node acts for its owner', async () => {
