@@ -53,6 +53,18 @@ test('only catalog replicas can declare a copy lost', () => {
   expect(fixture.query({ type: 'open', place: file.place })).toMatchObject({ stores: [OTHER, OWNER] })
 })
 
+test('a lost copy is not replaced by one that its store has not signed for in this volume', () => {
+  const fixture = attested()
+  fixture.execute({ ...file, stores: [STORE, OTHER], extents, signatures: [[first, second]] })
+  const { place } = fixture.catalog.maps.extentsFrom('').next().value!
+  const earlier = acknowledge({ volume: 'home-111111111111', hash }, MIB, { self: OWNER, crypto: cryptoOf(OWNER) })
+  for (const copy of [earlier, { ...copyAt(OTHER), store: OWNER }])
+    expect(() =>
+      fixture.execute({ type: 'add-copy', ...place, copy, lost: STORE, key: fixture.catalog.replicasKey }),
+    ).toThrow(expect.objectContaining({ code: 'SIGNATURE_INVALID' }))
+  expect(fixture.query({ type: 'open', place: file.place })).toMatchObject({ stores: [STORE, OTHER] })
+})
+
 test('extents staged in batches fill blocks in order', () => {
   const fixture = new CatalogFixture()
   const all = Array.from({ length: 600 }, (_, at) => ({ hash: String(at).padStart(64, '0'), bytes: MIB, stores: [0] }))

@@ -314,6 +314,29 @@ test('parts that end within a chunk are not joined, and an abandoned upload is d
   expect(bucket.catalog.rows.blocks.size).toBe(0)
 })
 
+test('an upload is not completed if a part has been replaced since its parts were listed', () => {
+  const bucket = new BucketFixture()
+  const upload = bucket.upload(MIB, 1)
+  const { version } = bucket.query({ type: 'parts', ...upload, after: 0 }) as ReplyOf<'parts'>
+  bucket.execute({ type: 'put-part', ...upload, number: 2, sizeBytes: 1, data: dataOf(1, 9), tag: '' })
+  const source = { type: 'parts', version, chosen: Uint8Array.of(0b110) }
+  expect(() => bucket.put('big', MIB + 1, { ...upload, source })).toThrow(failure('EAGAIN'))
+  expect(() => bucket.complete(upload, MIB + 2, 0b110)).toThrow(failure('EINVAL'))
+  expect([bucket.list(), bucket.catalog.chargedBytes]).toEqual([[], MIB + 1])
+  bucket.complete(upload, MIB + 1, 0b110)
+  expect(bucket.open('big').extents.map(({ hash }) => hash[0])).toEqual(['1', '9'])
+})
+
+test('a copy leaves its target alone if the source has been overwritten since it was opened', () => {
+  const bucket = new BucketFixture()
+  bucket.put('from', 3)
+  bucket.put('to', 5)
+  const source = { type: 'copy', key: 'from', version: bucket.open('from').entry.version }
+  bucket.put('from', 3, { source: dataOf(3, 9) })
+  expect(() => bucket.put('to', 3, { source })).toThrow(failure('ESTALE'))
+  expect([bucket.open('to').extents, bucket.catalog.chargedBytes]).toEqual([dataOf(5).extents, 8])
+})
+
 test('a deleted key can be listed in a snapshot and copied back', () => {
   const bucket = new BucketFixture()
   bucket.put('a/b', 3)

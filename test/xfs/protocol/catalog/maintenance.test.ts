@@ -62,3 +62,33 @@ test('removing a volume makes it inaccessible, frees its name, and is reported t
   expect(fixture.query({ type: 'fate', id: 'home-222222222222' })).toMatchObject({ isRemoved: false })
   expect(fixture.query({ type: 'fate', id: ID })).toMatchObject({ isRemoved: true })
 })
+
+test('a volume that must be empty is not removed while it has a file or a snapshot', () => {
+  const fixture = new CatalogFixture()
+  const remove = () => fixture.execute({ type: 'remove-volume', id: ID, ifEmpty: true })
+  fixture.write('/f', 1)
+  expect(remove).toThrow(fails('ENOTEMPTY'))
+  fixture.execute({ type: 'make-snapshot', name: 's' })
+  fixture.execute({ type: 'remove', place: { path: '/f' }, isDirectory: false })
+  expect(remove).toThrow(fails('ENOTEMPTY'))
+  expect(fixture.query({ type: 'open', place: { path: '/.snap/s/f' } })).toMatchObject({ entry: { sizeBytes: 1 } })
+  fixture.execute({ type: 'remove-snapshot', name: 's' })
+  remove()
+  expect(fixture.query({ type: 'fate', id: ID })).toMatchObject({ isRemoved: true })
+})
+
+test('a volume is not replaced, purged or dissolved by a command that was meant for another of its name', () => {
+  const fixture = new CatalogFixture()
+  fixture.write('/f', 1)
+  fixture.write('/f', 2)
+  const extents = () => [...fixture.catalog.maps.extentsFrom('')]
+  const before = extents()
+  const [id, word] = ['home-111111111111', signAuthorization(OWNER, { atMs: 2 })]
+  const found = { type: 'found', id, word, secret: new Uint8Array(16), copiesCount: 1, quorumCount: 1 } as const
+  expect(() => fixture.execute(found)).toThrow(fails('CONFLICT'))
+  expect(() => fixture.execute({ type: 'purge', id, by: STORE, keptMs: 0 })).toThrow(fails('CONFLICT'))
+  // The leader has admitted this while the catalog was empty.
+  const dissolve = { type: 'dissolve', by: STORE, atMs: 1, removedCount: 0 } as const
+  expect(() => fixture.catalog.apply(dissolve, { index: 99, atMs: 0, peer: STORE })).toThrow(fails('CONFLICT'))
+  expect([fixture.catalog.volume?.id, fixture.catalog.rows.dissolved.size, extents()]).toEqual([ID, 0, before])
+})

@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
+import { RoostError } from '../../../../overlay/index.ts'
 import { purgeTrash, REMOVED_BY_CREATOR } from '../../../../xfs/protocol/index.ts'
 import { foundIn, OTHER } from './catalog-fixture.ts'
 import { History } from './history-fixture.ts'
@@ -132,6 +133,17 @@ describe.each([5, 6])('in format %i', (format) => {
       expect(volume.stat('/f').sizeBytes).toBe(7)
     },
   )
+
+  test("undelete puts the current file back if an editor's backup cannot take its name", async () => {
+    const volume = await play(new History(format), 'write /f; mv /f /f~; write /f; rm /f~')
+    const [{ inode }, execute] = [volume.stat('/f'), volume.execute.bind(volume)]
+    vi.spyOn(volume, 'execute').mockImplementation((command) => {
+      if (command.type === 'rename' && command.from.path === '/f~') throw new RoostError('EBUSY', 'it is pinned')
+      return execute(command)
+    })
+    await expect(volume.undelete('/f')).rejects.toMatchObject({ code: 'EBUSY' })
+    expect([foundIn(volume, 'true'), volume.stat('/f').inode]).toEqual([['f', 'f~'], inode])
+  })
 
   test('undelete names a backup that still exists instead of restoring an older draft', async () => {
     const volume = await play(new History(format), 'write /f /f; mv /f /f~; write /f')
