@@ -40,13 +40,20 @@ async function namesLeft(): Promise<string[]> {
   return hashes
 }
 
-function collectorWith({ sleep = async () => {}, list = async () => ['home'] } = {}): Collector {
+function collectorWith({
+  sleep = async () => {},
+  list = async () => ['home'],
+  onQuery = (_query: CatalogQuery) => {},
+} = {}): Collector {
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   const volumes = {
     list,
     of: () => ({
       mayHoldSetAside: () => false,
-      query: async (_type: string, query: CatalogQuery) => fixture.query(query),
+      query: async (_type: string, query: CatalogQuery) => {
+        onQuery(query)
+        return fixture.query(query)
+      },
     }),
   } as unknown as Volumes
   const host = { runtime: now as never, log, sleep }
@@ -115,6 +122,17 @@ test('deletes nothing while the volume is under-replicated or its health is unkn
   health = undefined
   await collect(0)
   expect(await namesLeft()).toEqual([orphan])
+})
+
+test('deletes nothing after a scan so slow that it may have missed an object', async () => {
+  const orphan = await put('orphan')
+  const onQuery = ({ type }: CatalogQuery): void => {
+    if (type === 'held') now.nowMs += 31 * 60_000
+  }
+  await collectorWith({ onQuery }).collect(0)
+  expect(await namesLeft()).toEqual([orphan])
+  await collect(0)
+  expect(await namesLeft()).toEqual([])
 })
 
 test('immediately deletes all objects of a removed volume', async () => {

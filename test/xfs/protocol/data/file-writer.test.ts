@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { VOLUME } from '../../../../sim/files/index.ts'
 import { Abort, RoostError } from '../../../../overlay/index.ts'
-import { LocalObjects, OBJECT_BYTES_MAX, type WriteOptions } from '../../../../xfs/protocol/index.ts'
+import { LocalObjects, OBJECT_BYTES_MAX, VolumeSession, type WriteOptions } from '../../../../xfs/protocol/index.ts'
 import { VolumeFixture } from './volume-fixture.ts'
 import { SLOW } from '../../../support/long-test.ts'
 
@@ -76,6 +76,19 @@ test('reports ENOSPC for full stores but not for unreachable ones', async () => 
   expect(await write(full, '/a', 1)).toMatchObject({ code: 'ENOSPC' })
   const few = await VolumeFixture.begin({ copiesCount: 4, quorumCount: 4 }, 3)
   expect(await write(few, '/a', 1)).toMatchObject({ code: 'STORES_UNREACHABLE' })
+})
+
+test('stores nothing for a member who has a key, if the catalog says that the volume is not encrypted', async () => {
+  const fixture = await VolumeFixture.begin({}, 3)
+  const writing = fixture.do(({ writer, volumes, member, parts }) => {
+    const volume = new VolumeSession(volumes.of(VOLUME), { ...member, key: new Uint8Array(32) }, parts.host)
+    return writer.write(volume, '/a', ReadableStream.from([Buffer.from('secret')]), {
+      mode: 0o644,
+      signal: new Abort(),
+    })
+  })
+  await expect(writing).rejects.toMatchObject({ code: 'KEY_REQUIRED' })
+  expect([...fixture.grid.machines.values()].flatMap(({ disk }) => disk.names)).toEqual([])
 })
 
 test('searches again if it remembers too few stores for the write quorum', async () => {

@@ -1,6 +1,6 @@
 // @module-tag slow
-import { describe, expect, test } from 'vitest'
-import { Abort, availabilityAttributes, type PeerId } from '../../../../overlay/index.ts'
+import { describe, expect, test, vi } from 'vitest'
+import { Abort, availabilityAttributes, RoostError, type PeerId } from '../../../../overlay/index.ts'
 import { VOLUME, type FileDaemon } from '../../../../sim/files/index.ts'
 import { VolumeSession, type Health, type Member } from '../../../../xfs/protocol/index.ts'
 import { VolumeFixture } from './volume-fixture.ts'
@@ -37,6 +37,19 @@ describe('an automatic quorum', () => {
     await fixture.do(({ volume }) => volume.execute('done', { type: 'set-policy', isQuorumAuto: true }))
     await fixture.do(({ volume }) => volume.info())
     await fixture.write('/a')
+  })
+
+  test('refuses a single copy that the leader cannot read while another store is up', async () => {
+    const fixture = await VolumeFixture.begin(AUTO, 4)
+    const failure = new RoostError('STORE_FAILED', 'the disk is gone')
+    const [own, other] = fixture.grid.daemons as [FileDaemon, FileDaemon]
+    const spies = [vi.spyOn(own.store, 'get'), vi.spyOn(other.store, 'put')]
+    for (const spy of spies) spy.mockRejectedValue(failure)
+    await expect(fixture.write('/a')).rejects.toThrow('the data could not be copied to it')
+    await expect(fixture.storesOf('/a')).rejects.toMatchObject({ code: 'ENOENT' })
+    for (const spy of spies) spy.mockRestore()
+    await fixture.write('/a')
+    expect((await fixture.storesOf('/a'))[0]).toHaveLength(2)
   })
 
   test.each([1, 2])('makes the leader add a copy if a writer lists %i stores with one receipt', async (listedCount) => {

@@ -1,5 +1,5 @@
-import { expect, test } from 'vitest'
-import { Abort } from '../../../../overlay/index.ts'
+import { expect, test, vi } from 'vitest'
+import { Abort, RoostError } from '../../../../overlay/index.ts'
 import { VOLUME } from '../../../../sim/files/index.ts'
 import { packParcel, unpackParcel } from '../../../../xfs/protocol/parcel.ts'
 import { attestedOf, ParcelQueue, ParcelWriter, type SmallFile } from '../../../../xfs/protocol/index.ts'
@@ -58,6 +58,25 @@ test('no file is committed with receipts from before a fence', async () => {
   const { self, volumes } = fixture.grid.daemons[1]!
   await fixture.do(() => volumes.of(VOLUME).execute('fenced', { type: 'fence', id, by: self, atMs: 1 }))
   expect(await write(fixture, many(2))).toEqual([{}, {}])
+})
+
+test('a store signs for no parcel of which it has failed to write one object', async () => {
+  const fixture = await VolumeFixture.begin({}, 4)
+  const { store } = fixture.grid.daemons[0]!
+  vi.spyOn(store, 'put').mockRejectedValueOnce(new RoostError('STORE_FAILED', 'the disk is gone'))
+  await expect(write(fixture, many(3))).rejects.toMatchObject({ code: 'STORES_UNREACHABLE' })
+  await expect(read(fixture, '/f0')).rejects.toMatchObject({ code: 'ENOENT' })
+  expect(await write(fixture, many(3))).toEqual(Array(3).fill({ mode: 0o640 }))
+})
+
+test.each([
+  ['is left to single writes if the catalog has refused it', new RoostError('QUOTA_EXCEEDED', 'no', { certain: true })],
+  ['fails if it may have been committed', new RoostError('GROUP_UNREACHABLE', 'no reply', { certain: false })],
+])('a parcel %s', async (_name, error) => {
+  const fixture = await VolumeFixture.begin({}, 4)
+  vi.spyOn(fixture.grid.daemons[0]!.volume, 'execute').mockRejectedValueOnce(error)
+  expect(await write(fixture, many(2)).catch((thrown: unknown) => thrown)).toEqual(error.certain ? [{}, {}] : error)
+  expect(await write(fixture, many(2))).toEqual(Array(2).fill({ mode: 0o640 }))
 })
 
 test('concurrent keys share parcels, get their directories and notes, and fail one by one', async () => {

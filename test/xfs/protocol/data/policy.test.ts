@@ -1,5 +1,7 @@
-import { expect, test } from 'vitest'
-import { Abort } from '../../../../overlay/index.ts'
+import { expect, test, vi } from 'vitest'
+import { Abort, RoostError } from '../../../../overlay/index.ts'
+import { memberAt } from '../../../../sim/files/file-machine.ts'
+import { VOLUME } from '../../../../sim/files/index.ts'
 import { VolumeFixture } from './volume-fixture.ts'
 import { SLOW } from '../../../support/long-test.ts'
 
@@ -55,4 +57,21 @@ test('a file in a sealed volume cannot be overwritten, appended to or truncated,
   ).rejects.toMatchObject(refused)
   await fixture.do(({ volume }) => volume.execute('done', { type: 'remove', place, isDirectory: false }))
   await fixture.write('/f')
+})
+
+test('a new volume whose placement cannot be set is removed, so that its name is free', async () => {
+  const fixture = new VolumeFixture()
+  await fixture.simulation.run(5_000)
+  const volume = fixture.grid.daemons[0]!.volumes.of(VOLUME)
+  const execute = volume.execute.bind(volume)
+  const failing = vi.spyOn(volume, 'execute').mockImplementation(async (type, command) => {
+    if (command.type === 'set-policy') throw new RoostError('CATALOG_OUTDATED', 'a replica is too old')
+    return execute(type, command)
+  })
+  const policy = { copiesCount: 2, quorumCount: 2, where: 'true' }
+  const make = () => fixture.do((daemon) => daemon.volumes.make(VOLUME, memberAt(daemon), policy))
+  await expect(make()).rejects.toMatchObject({ code: 'CATALOG_OUTDATED' })
+  await expect(fixture.do(() => volume.info())).rejects.toMatchObject({ code: 'VOLUME_NOT_FOUND' })
+  failing.mockRestore()
+  expect(await make()).toMatchObject(policy)
 })

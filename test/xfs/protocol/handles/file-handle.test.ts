@@ -188,6 +188,21 @@ describe('a handle', () => {
     })
   })
 
+  test('keeps its writes if it cannot upload them again after a truncation', async () => {
+    await run(async () => {
+      const handle = await open(0, '/reuploaded')
+      await markChunks(handle, 'a')
+      await handle.truncate(3 * MIB)
+      const failing = vi.spyOn(daemons[0]!.objects, 'get').mockRejectedValue(new RoostError('TIMEOUT', 'no reply'))
+      await expect(handle.sync())
+        .rejects.toEqual(fails('STORES_UNREACHABLE'))
+        .finally(() => failing.mockRestore())
+      await expect(open(2, '/reuploaded', { mode: undefined })).rejects.toEqual(fails('ENOENT'))
+      await handle.close()
+      expect(await marksOf('/reuploaded')).toBe('aaa')
+    })
+  })
+
   test('can still read a deleted file, and reports that its writes are lost', async () => {
     await run(async () => {
       const handle = await open(0, '/gone')
