@@ -100,6 +100,12 @@ export class DivergedVolume {
     return this.#live.grid.daemons[1]!.member.id
   }
 
+  /** The trees with which a merge finds the branch's renames. */
+  get trees(): NonNullable<Branch['trees']> {
+    const { base, branch } = this.#states
+    return { base: base!.tree, now: branch.tree, liveInode: (inode) => inode, earlierNames: () => [] }
+  }
+
   branch(changes: Partial<CatalogBranch> = {}): Branch {
     return branchOf({ ...this.#states, ...changes })
   }

@@ -87,6 +87,20 @@ test.each([
   expect(await volume.tree()).toEqual({ '/f': 'racer', ...copies })
 })
 
+test('a rename does not move a file that another writer has just put under the old name', async () => {
+  const volume = await DivergedVolume.begin({
+    base: (user) => chmod(user, '/', 0o777).then(() => user.put({ '/f': 'old' })),
+    branch: (user) => rename(user, '/f', '/g'),
+  })
+  let race: Promise<unknown> | undefined
+  await volume.merge({
+    branch: { ...volume.branch(), trees: volume.trees },
+    aroundCommit: (commit, other) =>
+      (race ??= other.remove('/f').then(() => other.put({ '/f': 'racer' }))).then(commit),
+  })
+  expect(await volume.tree()).toEqual({ '/f': 'racer', '/g': 'old' })
+})
+
 test('compares every chunk, and numbers a conflict name that other contents have', async () => {
   const start = 'x'.repeat(OBJECT_BYTES_MAX)
   const volume = await DivergedVolume.begin({

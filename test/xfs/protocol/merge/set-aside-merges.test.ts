@@ -192,6 +192,57 @@ test('a merge applies groups and settings, names what it leaves out, and keeps t
   })
 })
 
+test('a merge waits while a group of the same name would show its files to another member', async () => {
+  const { sim, ids, as, plan, order, groupsAt, daemonAt, startMerges } = await cutOffOwner()
+  const [owner, away, third] = ids
+  const { volumes, parts } = daemonAt(away)
+  const asOwner = new VolumeSession(volumes.of(VOLUME), memberAt(daemonAt(owner), VOLUME, away), parts.host)
+  await as(away, async (user) => {
+    await asOwner.execute('done', { type: 'set-group', name: 'lab', given: [away], gone: [] })
+    await user.put({ '/secret': 'away' }, 0o640)
+    await user.run({ type: 'set', place: { path: '/secret' }, group: 'lab' })
+  })
+  const ownerRebuilds = (await plan()).map((rebuild) => ({ ...rebuild, owner }))
+  await order([owner], { ownerRebuilds })
+  const setGroup = (given: PeerId[], gone: PeerId[]) =>
+    as(owner, ({ daemon }) => daemon.volume.execute('done', { type: 'set-group', name: 'lab', given, gone }))
+  await setGroup([away, third], [])
+  sim.network.heal()
+  await order(ids, { ownerRebuilds })
+  const merges = startMerges(away)
+  await sim.run(SETTLE_MS)
+  expect(merges.notes()).toMatchObject([
+    { detail: expect.stringContaining(`would show them to ${third}`), hint: expect.stringContaining('roost fs group') },
+  ])
+  expect(await as(owner, (user) => user.tree())).not.toHaveProperty('/secret')
+  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)).toBe(true)
+
+  await setGroup([], [third])
+  await as(away, ({ daemon }) => merges.mergeNow(VOLUME, daemon.member))
+  expect(await as(owner, (user) => user.look('/secret'))).toMatchObject({ group: 'lab', mode: 0o640 })
+  expect(merges.notes()).toEqual([])
+})
+
+test('a replica is kept, and not merged into a later volume of the same name', async () => {
+  const { sim, ids, as, plan, order, groupsAt, startMerges } = await cutOffOwner()
+  const [owner, away] = ids
+  await as(away, (user) => user.put({ '/new': 'away' }))
+  const ownerRebuilds = (await plan()).map((rebuild) => ({ ...rebuild, owner }))
+  await order([owner], { ownerRebuilds })
+  sim.network.heal()
+  await order(ids, { ownerRebuilds })
+  await as(owner, async ({ daemon }) => {
+    const { volume, volumes } = daemon
+    await volume.execute('done', { type: 'remove-volume', id: (await volume.info()).id })
+    await volumes.make(VOLUME, memberAt(daemon), { copiesCount: 3, quorumCount: 2 })
+  })
+  const merges = startMerges(away)
+  await sim.run(SETTLE_MS)
+  expect(merges.notes()).toMatchObject([{ detail: expect.stringContaining('belong to an earlier volume') }])
+  expect(await as(owner, (user) => user.tree())).toEqual({})
+  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)).toBe(true)
+})
+
 test('a merge whose record cannot be stored still reports its conflicts after the retry', async () => {
   const { sim, ids, as, plan, order, groupsAt, startMerges } = await cutOffOwner()
   const [owner, away] = ids

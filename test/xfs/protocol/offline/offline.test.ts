@@ -1,8 +1,10 @@
 // @module-tag slow
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
+import { RoostError } from '../../../../overlay/index.ts'
 import { cheapCipher, VOLUME } from '../../../../sim/files/index.ts'
+import { memberAt } from '../../../../sim/files/file-machine.ts'
 import { FILE_TYPE, ROOT, VolumeSession, type MountChange } from '../../../../xfs/protocol/index.ts'
-import { append, OfflineGrid, read, readAll, write } from './offline-grid.ts'
+import { append, NEVER, OfflineGrid, read, readAll, write } from './offline-grid.ts'
 
 const recoveredOf = (offline: OfflineGrid, number: number): string[] =>
   Array.from(offline.diskOf(number).recovered.values(), (chunks) => Buffer.concat(chunks).toString())
@@ -103,6 +105,87 @@ test('an offline machine checks permissions, and refuses what needs a quorum', a
   expect(await offline.run(() => read(offline.at(1), '/d/a'))).toBe('a')
 })
 
+test("an offline machine refuses a second member's change, also after a restart", async () => {
+  const offline = await OfflineGrid.start(1)
+  await offline.isolate(1)
+  await offline.run(() => write(offline.at(1), '/d/a', 'first'))
+  const { volumes, runtime } = offline.at(1)
+  const volume = new VolumeSession(volumes.of(VOLUME), memberAt(offline.at(2), VOLUME, offline.idOf(1)), { runtime })
+  const second = { ...offline.at(1), volume }
+  await expect(offline.run(() => write(second, '/d/a', 'second'))).rejects.toMatchObject({ code: 'EROFS' })
+  expect(await offline.run(() => read(second, '/d/a'))).toBe('first')
+  await offline.reboot(1)
+  await offline.heal()
+  expect(await offline.run(() => readAll(offline.at(0)))).toEqual({ a: 'first' })
+})
+
+test('an offline machine refuses a file that it had uploaded only to other stores', async () => {
+  const offline = await OfflineGrid.start(1)
+  const { writer, volume } = offline.at(1)
+  const { disk } = offline.grid.machines.get(offline.idOf(1))!
+  disk.isFull = true
+  const body = ReadableStream.from([Buffer.from('elsewhere')])
+  const uploaded = await offline.run(() =>
+    writer.upload(volume, body, { path: '/d/a', isResumable: false, signal: NEVER }),
+  )
+  disk.isFull = false
+  await offline.isolate(1)
+  expect(await offline.run(() => readAll(offline.at(1)))).toEqual({})
+  const commit = () => volume.execute('entry', { type: 'write', place: { path: '/d/a' }, mode: 0o666, ...uploaded })
+  await expect(offline.run(commit)).rejects.toMatchObject({ code: 'STORES_UNREACHABLE' })
+  expect(await offline.run(() => readAll(offline.at(1)))).toEqual({})
+  await offline.run(() => write(offline.at(1), '/d/a', 'again'))
+  await offline.heal()
+  expect(await offline.run(() => readAll(offline.at(0)))).toEqual({ a: 'again' })
+})
+
+test('a merge that reaches too few stores keeps the branch, and later goes on without a conflict', async () => {
+  const offline = await OfflineGrid.start(1, { isQuorumAuto: false })
+  const daemon = offline.at(1)
+  await offline.isolate(1)
+  await offline.run(async () => {
+    for (const name of ['a', 'stuck']) await write(daemon, `/d/${name}`, name)
+  })
+  const put = daemon.objects.put.bind(daemon.objects)
+  const failing = vi.spyOn(daemon.objects, 'put').mockImplementation(async (store, name, bytes, options) => {
+    if (store !== daemon.self && Buffer.from(bytes).toString() === 'stuck') throw new RoostError('TIMEOUT', 'no reply')
+    return put(store, name, bytes, options)
+  })
+  offline.simulation.network.heal()
+  await offline.simulation.run(15_000)
+  await expect(offline.run(() => daemon.offline.mergeNow(VOLUME))).rejects.toMatchObject({ code: 'STORES_UNREACHABLE' })
+  expect(daemon.offline.report()).toMatchObject([
+    { unmergedCount: 2, problem: { message: expect.stringContaining('write quorum') } },
+  ])
+  expect(await offline.run(() => readAll(offline.at(0)))).toEqual({ a: 'a' })
+
+  await offline.run(() => write(daemon, '/d/a', 'later'))
+  failing.mockRestore()
+  await offline.heal()
+  expect(await offline.run(() => readAll(offline.at(0)))).toEqual({ a: 'later', stuck: 'stuck' })
+  expect([recoveredOf(offline, 1), daemon.offline.report()]).toEqual([[], []])
+})
+
+test('a merge that cannot delete its branch is repeated, and undoes nothing that was done since', async () => {
+  const offline = await OfflineGrid.start(1)
+  await offline.isolate(1)
+  await offline.run(() => write(offline.at(1), '/d/a', 'offline'))
+  const failing = vi.spyOn(offline.diskOf(1).branches, 'delete').mockImplementation(() => {
+    throw new RoostError('STORE_FAILED', 'the disk is gone')
+  })
+  offline.simulation.network.heal()
+  await offline.simulation.run(15_000)
+  expect(offline.at(1).offline.report()).toMatchObject([{ problem: { message: 'the disk is gone' } }])
+  expect(await offline.run(() => readAll(offline.at(0)))).toEqual({ a: 'offline' })
+
+  await offline.run(() => write(offline.at(0), '/d/a', 'online'))
+  await offline.run(() => write(offline.at(1), '/d/b', 'later'))
+  failing.mockRestore()
+  await offline.heal()
+  expect(await offline.run(() => readAll(offline.at(0)))).toEqual({ a: 'online', b: 'later' })
+  expect(offline.diskOf(1).branches.size).toBe(0)
+})
+
 test('writes during a merge cause no conflict, and are always read back', async () => {
   const key = new Uint8Array(32).fill(7)
   const offline = await OfflineGrid.start(1, { keyId: cheapCipher.idOf(key) }, key)
@@ -131,6 +214,24 @@ describe('a file becomes a recovered file', () => {
     await offline.run(() => write(offline.at(1), '/d/mine', 'offline'))
     await offline.simulation.run(15_000)
     await offline.run(() => write(offline.at(0), '/d/theirs', 'online'))
+    await offline.heal()
+    expect(recoveredOf(offline, 1)).toEqual(['offline'])
+  })
+
+  test('only once the local store can read it', async () => {
+    const offline = await OfflineGrid.start(1)
+    await offline.isolate(1)
+    await offline.run(() => write(offline.at(1), '/d/mine', 'offline'))
+    await offline.simulation.run(15_000)
+    const { volume } = offline.at(0)
+    await offline.run(async () => volume.execute('done', { type: 'remove-volume', id: (await volume.info()).id }))
+    const failure = new RoostError('STORE_FAILED', 'the disk is gone')
+    const failing = vi.spyOn(offline.at(1).store, 'get').mockRejectedValue(failure)
+    offline.simulation.network.heal()
+    await offline.simulation.run(30_000)
+    expect(offline.at(1).offline.report()).toMatchObject([{ unmergedCount: 1, problem: { message: failure.message } }])
+    expect(recoveredOf(offline, 1)).toEqual([])
+    failing.mockRestore()
     await offline.heal()
     expect(recoveredOf(offline, 1)).toEqual(['offline'])
   })
