@@ -257,7 +257,7 @@ export class Volumes {
   async make(name: string, { id: by, word, statement = '' }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
-    const { quotaBytes, keyId, goal, isQuorumAuto, trashMs = TRASH_MS, where, allowsOffline, ...rest } = policy
+    const { quotaBytes, keyId, goal, isQuorumAuto = false, trashMs, where, allowsOffline, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
       by,
@@ -273,23 +273,44 @@ export class Volumes {
     // The catalog checks the policy too, but a rejection there would leave an empty replica group behind.
     this.#host.policy.authorize(creationRequest(found))
     const volume = await this.#createVolume(name, found, statement)
-    const trash = (await this.#useNewestFormat(volume, found)) >= HISTORY_FORMAT && { trashMs }
-    const required = { ...(where && { where }), ...(allowsOffline && { allowsOffline }) }
-    if (where || allowsOffline)
+    try {
+      await this.#configure(volume, found, { goal, isQuorumAuto, trashMs, where, allowsOffline })
+    } catch (thrown) {
+      // Without its settings, the volume would store data on any machine, or only seem to work offline or keep a trash.
       await volume
-        .execute('done', { type: 'set-policy', by, atMs: found.atMs, ...required })
-        .catch(async (thrown: unknown) => {
-          // Without its placement, the volume would store data on any machine. Nor must it only seem to work offline.
-          await volume.execute('done', { type: 'remove-volume', by, atMs: found.atMs, id: found.id })
-          throw thrown
+        .execute('done', { type: 'remove-volume', by, atMs: found.atMs, id: found.id })
+        .catch((cause: unknown) => {
+          throw new RoostError(
+            asRoostError(thrown).code,
+            `volume ${name} was created, but some settings were not applied`,
+            {
+              cause,
+              certain: false,
+              hint: `once it is reachable, remove it with \`roost fs rm-volume ${name}\` and create it again`,
+            },
+          )
         })
-    // If a replica is too old for this, the volume keeps its number of copies and `roost doctor` says when to raise it.
-    if (goal)
-      await setGoal(volume, { type: 'set-goal', by, atMs: found.atMs, goal, ...trash }, isQuorumAuto).catch(
-        (error: unknown) => log.info({ volume: name, error }, 'this volume will not gain copies by itself'),
-      )
+      throw thrown
+    }
     log.info({ volume: name, keepersCount: replicasOf(volume.group?.configuration).length }, 'created volume')
     return volume.info()
+  }
+
+  /** Applies the settings that `found` cannot carry, because older replicas would drop them. */
+  async #configure(volume: Volume, found: CatalogCommand, policy: Partial<VolumePolicy>): Promise<void> {
+    const { by, atMs } = found
+    const { goal, isQuorumAuto, trashMs = TRASH_MS, where, allowsOffline } = policy
+    const trash = (await this.#useNewestFormat(volume, found)) >= HISTORY_FORMAT && { trashMs }
+    const required = { ...(where && { where }), ...(allowsOffline && { allowsOffline }) }
+    if (where || allowsOffline) await volume.execute('done', { type: 'set-policy', by, atMs, ...required })
+    if (!goal) return
+    try {
+      await setGoal(volume, { type: 'set-goal', by, atMs, goal, ...trash }, isQuorumAuto)
+    } catch (error) {
+      if (isOutage(error)) throw error
+      // If a replica is too old for this, the volume keeps its number of copies and `roost doctor` says when to raise it.
+      this.#host.log.info({ volume: volume.name, error }, 'this volume will not gain copies by itself')
+    }
   }
 
   /** Runs `found` in a new or empty catalog. Starts again if the empty one is dissolved first. */
@@ -313,6 +334,7 @@ export class Volumes {
         await volume.execute('done', { type: 'upgrade', by, atMs, format })
         return format
       } catch (error) {
+        if (isOutage(error)) throw error
         this.#host.log.info({ volume: volume.name, format, error }, 'this volume cannot use a catalog format yet')
         if (asRoostError(error).code !== 'CATALOG_OUTDATED') break
       }
@@ -364,9 +386,13 @@ async function setGoal(
   try {
     await volume.execute('done', { ...command, ...(isQuorumAuto && { isQuorumAuto }) })
   } catch (thrown) {
-    if (!isQuorumAuto) throw thrown
+    if (!isQuorumAuto || isOutage(thrown)) throw thrown
     await volume.execute('done', command)
   }
+}
+
+function isOutage(thrown: unknown): boolean {
+  return asRoostError(thrown).code === 'GROUP_UNREACHABLE'
 }
 
 /** Returns 12 random hex digits, which distinguish a volume from earlier ones with the same name. */

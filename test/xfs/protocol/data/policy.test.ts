@@ -75,3 +75,22 @@ test('a new volume whose placement cannot be set is removed, so that its name is
   failing.mockRestore()
   expect(await make()).toMatchObject(policy)
 })
+
+test.each([
+  [['upgrade'], 'no quorum', 'VOLUME_NOT_FOUND'],
+  [['set-goal'], 'no quorum', 'VOLUME_NOT_FOUND'],
+  [['set-goal', 'remove-volume'], 'was created, but some settings were not applied', undefined],
+])('an outage during %s does not pass off a volume without a trash as complete', async (types, message, code) => {
+  const fixture = new VolumeFixture()
+  await fixture.simulation.run(5_000)
+  const volume = fixture.grid.daemons[0]!.volumes.of(VOLUME)
+  const execute = volume.execute.bind(volume)
+  vi.spyOn(volume, 'execute').mockImplementation(async (type, command) => {
+    if (types.includes(command.type)) throw new RoostError('GROUP_UNREACHABLE', 'no quorum')
+    return execute(type, command)
+  })
+  const policy = { copiesCount: 2, quorumCount: 2, goal: { copiesCount: 3, quorumCount: 2 } }
+  await expect(fixture.do((daemon) => daemon.volumes.make(VOLUME, memberAt(daemon), policy))).rejects.toThrow(message)
+  const [info] = await Promise.allSettled([fixture.do(() => volume.info())])
+  expect(info.status === 'rejected' ? info.reason.code : undefined).toBe(code)
+})
