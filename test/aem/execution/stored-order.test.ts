@@ -1,10 +1,12 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { JournalFile } from '../../../aem/execution/runners/journal-file.ts'
 import { UnitDirectory } from '../../../aem/execution/unit-directory.ts'
 import type { UnitOrder } from '../../../aem/protocol/index.ts'
+import { failCalls, failFlushes } from '../data/failing-disk.ts'
+import { temporaryDirectory } from './fixture.ts'
 
 const counting = (length: number): Uint8Array => Uint8Array.from({ length }, (_, at) => 255 - at)
 
@@ -34,4 +36,16 @@ test.each([
   const journal = await JournalFile.create(join(root, 'journal'), order)
   journal.release()
   expect(journal.readHeader()?.order).toStrictEqual(expected)
+})
+
+test('an order that cannot be stored leaves no directory, so that it can be stored again', async () => {
+  const [root, order] = [temporaryDirectory(), orderWith(counting)]
+  const faults = [failCalls('writeFileSync', 'ENOSPC'), failFlushes()]
+  expect(() => UnitDirectory.create(root, order)).toThrow('ENOSPC')
+  await expect(JournalFile.create(join(root, 'journal'), order)).rejects.toThrow('EIO')
+  expect(readdirSync(root)).toEqual([])
+  for (const fault of faults) fault.repair()
+  const journal = await JournalFile.create(join(root, 'journal'), order)
+  journal.release()
+  expect(journal.readHeader()?.order).toStrictEqual(order)
 })

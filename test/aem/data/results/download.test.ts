@@ -31,6 +31,7 @@ import {
 import { partNameFor } from '../../../../lib/common/disk/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 import { isIgnoredIn, selectFiles, type Selection } from '../../../../aem/data/folders/scan/index.ts'
+import { failCalls } from '../failing-disk.ts'
 import { folderWith } from '../folders/fixture.ts'
 import { treeOf } from './tree.ts'
 
@@ -488,4 +489,26 @@ test('reads the records of earlier releases, and skips damaged ones', async () =
   expect(await carried()).toEqual(['out', 'out/model'])
   await fetch([[file('out/model', 'b')]], { id: 'b' })
   expect(treeOf(root)).toMatchObject({ 'out/model': 'b', 'out/model.roost-a': 'a' })
+})
+
+test('a full disk costs only the file that does not fit, whose earlier version stays until the next fetch', async () => {
+  await fetch([[file('big', 'old')]])
+  const results = [[file('big', 'newer'), file('small', 's')]]
+  let writesCount = 0
+  const fault = failCalls('writeFileSync', 'ENOSPC', () => ++writesCount === 2)
+  const { skipped } = await fetch(results, { id: 'b', after: ['a'] })
+  expect(skipped).toMatchObject([{ entry: { name: 'big' }, error: { code: 'DISK_FULL' } }])
+  expect(treeOf(root)).toEqual({ big: 'old', small: 's' })
+  fault.repair()
+  await fetch(results, { id: 'b', after: ['a'] })
+  expect(treeOf(root)).toEqual({ big: 'newer', small: 's' })
+})
+
+test.for([
+  ['EPERM', { out: 'text' }, 0],
+  ['EIO', {}, 1],
+] as const)('if setting the mode of a result fails with %s, the folder gets %o', async ([code, tree, failedCount]) => {
+  failCalls('fchmodSync', code)
+  expect((await fetch([[file('out', 'text')]])).skipped).toHaveLength(failedCount)
+  expect(treeOf(root)).toEqual(tree)
 })

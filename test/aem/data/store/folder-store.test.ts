@@ -1,5 +1,5 @@
-import { appendFileSync, globSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { appendFileSync, existsSync, globSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import {
   CHUNK_BYTES,
@@ -11,6 +11,7 @@ import {
 } from '../../../../aem/data/folders/index.ts'
 import type { FolderStore, SnapshotName } from '../../../../aem/data/store/index.ts'
 import { ChunkFiles } from '../../../../aem/data/store/chunk-files.ts'
+import { failCalls, failFlushes } from '../failing-disk.ts'
 import { folderWith, openStore, upload } from '../folders/fixture.ts'
 
 const HOUR_MS = 3_600_000
@@ -126,4 +127,37 @@ test.for(['damage', 'an emptied store', 'an hour'])('checks unchanged chunks aga
   else if (event === 'an hour') nowMs += HOUR_MS / 2
   else rmSync(join(store.root, 'owner'), { recursive: true })
   expect((await storeEdit(store, 'c')).sentBytes).toBe('first'.length + 1)
+})
+
+test('a full disk fails an upload, leaves no partial chunk, and keeps those that were written', async () => {
+  const [store, folder] = [openStore(), folderWith({ a: 'one', b: 'other' })]
+  // With its directory in place, a chunk is written under its own name.
+  const chunk = `owner/chunks/${sha256Of('other')[0]}/${sha256Of('other')}`
+  folderWith({ [`${dirname(chunk)}/`]: '' }, store.root)
+  const fault = failCalls('writeFileSync', 'ENOSPC', (path) => path.endsWith(chunk))
+  await expect(upload(store, folder)).rejects.toMatchObject({ code: 'DISK_FULL' })
+  expect(existsSync(join(store.root, chunk))).toBe(false)
+  fault.repair()
+  expect((await upload(store, folder)).sentBytes).toBe('other'.length)
+})
+
+test.for([2, 20])('after a failed flush, asks again for all %i new chunks and for no earlier one', async (count) => {
+  const [store, folder] = [openStore(), folderWith({ old: 'earlier' })]
+  const earlier = await upload(store, folder)
+  folderWith(Object.fromEntries(Array.from({ length: count }, (_, at) => [at, String(at).padEnd(10)])), folder)
+  const fault = failFlushes()
+  await expect(upload(store, folder)).rejects.toMatchObject({ code: 'STORE_FAILED' })
+  fault.repair()
+  expect((await store.missing(earlier)).chunks).toEqual([])
+  expect((await upload(store, folder)).sentBytes).toBe(count * 10)
+})
+
+test('collection removes nothing if the manifest of a needed snapshot cannot be read', async () => {
+  const root = folderWith({})
+  const name = await upload(openStore({}, root), folderWith({ a: 'one' }))
+  const store = openStore({}, root)
+  const fault = failCalls('readFileSync', 'EMFILE', (path) => path.endsWith(name.sha256))
+  await expect(store.collectGarbage()).rejects.toThrow('EMFILE')
+  fault.repair()
+  expect((await store.missing(name)).chunks).toEqual([])
 })

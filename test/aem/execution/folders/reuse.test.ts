@@ -9,12 +9,14 @@ import {
   differenceOf,
   recordBaseline,
   restoreBaseline,
+  sealResults,
   withBaselineInside,
 } from '../../../../aem/execution/results/index.ts'
 import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
 import { newUnit, type Unit } from '../../../../aem/execution/unit.ts'
 import { ENVIRONMENT_ARCHIVE } from '../../../../aem/protocol/index.ts'
 import { SLOW } from '../../../support/long-test.ts'
+import { failCalls } from '../../data/failing-disk.ts'
 import { folderWith, openStore, upload } from '../../data/folders/fixture.ts'
 
 type Started = Unit & { readonly directory: UnitDirectory }
@@ -289,4 +291,29 @@ test('every unit gets its folder, and has the results that two full scans would 
     }
   })
   await fc.assert(property, { numRuns: 25 })
+})
+
+test('a sandbox keeps its results and inputs if it cannot be split', async () => {
+  const worker = new Worker(4)
+  await worker.send()
+  const unit = await worker.start()
+  folderWith({ result: 'text' }, unit.directory.work)
+  const before = treeOf(unit.directory.work)
+  let failuresCount = 0
+  failCalls('renameSync', 'ENOSPC', (path) => path.endsWith('.rest') && ++failuresCount > 0)
+  await worker.end(unit)
+  expect([failuresCount, treeOf(unit.directory.work)]).toEqual([1, before])
+  expect(treeOf((await worker.start()).directory.work)).toEqual(treeOf(worker.source))
+})
+
+test('a unit gets a fresh copy if it takes a spare one only in part', async () => {
+  const worker = new Worker(4)
+  await worker.send()
+  await worker.end(await worker.start())
+  let callsCount = 0
+  failCalls('rmdirSync', 'EIO', () => ++callsCount === 1)
+  const { directory } = await worker.start()
+  expect(callsCount).toBeGreaterThan(0)
+  expect(treeOf(directory.work)).toEqual(treeOf(worker.source))
+  expect(await sealResults(directory)).toHaveLength(0)
 })

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { viewOf, type JobId } from '../../../../aem/protocol/index.ts'
 import { OwnLogGroup } from '../../../../aem/protocol/log/own-group.ts'
-import type { PeerId, Rebuild } from '../../../../overlay/index.ts'
+import { RoostError, type PeerId, type Rebuild } from '../../../../overlay/index.ts'
 import { Simulation } from '../../../../sim/engine/index.ts'
 import { ALWAYS, FINALLY, JobNodes } from '../../../../sim/jobs/index.ts'
 import { uniformPopulation } from '../../../../sim/population/index.ts'
@@ -226,4 +226,22 @@ test('a former interim job survives a restart of its worker after a failover', a
   grid.restart(worker)
   await grid.sim.run(100_000)
   grid.expectWhole()
+})
+
+test('interim jobs run once if their local logs cannot be deleted at first', async () => {
+  const [grid, origin, second, third] = await Grid.start()
+  grid.crash(second, third)
+  await grid.sim.run(5_000)
+  await grid.submit(20_000)
+  const { jobLogs } = grid.nodes.machines.get(origin)!
+  const remove = vi.spyOn(jobLogs, 'delete').mockImplementation(() => {
+    throw new RoostError('DISK_FULL', 'no space left')
+  })
+  grid.restart(second, third)
+  await grid.sim.run(30_000)
+  expect(remove).toHaveBeenCalled()
+  remove.mockRestore()
+  await grid.sim.run(20_000)
+  grid.expectWhole()
+  expect(jobLogs.size).toBe(0)
 })

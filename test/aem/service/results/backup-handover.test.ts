@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, truncateSync } from 'node:fs'
 import { decode } from 'cborg'
 import { expect, test } from 'vitest'
 import { BackupFinder } from '../../../../aem/service/results/backup-finder.ts'
@@ -7,6 +7,7 @@ import { BackupStore } from '../../../../aem/service/results/backup-store.ts'
 import { RECEIPT_CONTEXT } from '../../../../aem/service/results/receipts.ts'
 import type { PeerId } from '../../../../overlay/index.ts'
 import { ManualEnv, peerIds } from '../../../overlay/descriptor/manual-env.ts'
+import { failFlushes } from '../../data/failing-disk.ts'
 import { treeOf } from '../../data/results/tree.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 
@@ -86,4 +87,24 @@ test('a backup that lacks files does not replace a whole one', async () => {
   await backUp(second, worker)
   await leave(first)
   expect(await isWhole(second)).toBe(true)
+})
+
+test('a node that cannot flush a backup keeps nothing of it, and the next node takes it', async () => {
+  const { roots, nodeOf, backUp, leave, isWhole } = setUp()
+  await backUp(first, worker)
+  failFlushes((path) => path.startsWith(roots.get(second)!))
+  await leave(first)
+  expect(treeOf(roots.get(second)!)).toEqual({})
+  expect(await nodeOf(reader).finder.replicaOf(worker, UNIT)).toBe(third)
+  expect(await isWhole(third)).toBe(true)
+})
+
+test('a backup that was truncated on its holder is not handed over as a whole one', async () => {
+  const { nodeOf, backUp } = setUp()
+  await backUp(first, worker)
+  const { store, handover } = nodeOf(first)
+  const backup = (await store.get(worker, UNIT))!
+  truncateSync(store.pathOf(backup), DATA.length - 1)
+  await expect(handover.send(backup)).rejects.toMatchObject({ code: 'STORE_FAILED' })
+  for (const id of [second, third]) expect(await nodeOf(id).store.get(worker, UNIT)).toBeUndefined()
 })

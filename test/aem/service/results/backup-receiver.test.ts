@@ -4,6 +4,7 @@ import { BackupReceiver } from '../../../../aem/service/results/backup-receiver.
 import { BackupStore } from '../../../../aem/service/results/backup-store.ts'
 import { RemoteResults } from '../../../../aem/service/results/remote-results.ts'
 import { collect } from '../../../../lib/common/streams/index.ts'
+import { failCalls, failFlushes } from '../../data/failing-disk.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 
 const [unitId, receipt] = [`${'a'.repeat(26)}.1.0`, new Uint8Array(64)]
@@ -52,4 +53,22 @@ test('a batch of small backups is acknowledged only after one flush of them all'
   const parts = unitIds.map((id) => ({ unitId: id, receipt, totalBytes: 2, offset: 0, data: Buffer.from('hi') }))
   await expect(new BackupReceiver({ store } as never).put('A', { keepMs: 1_000, parts })).rejects.toThrow('EIO')
   expect(sync.mock.calls).toEqual([['A', unitIds]])
+})
+
+test.for([
+  ['cannot be flushed', 'STORE_FAILED', 'hi', () => failFlushes()],
+  ['does not fit on the disk', 'DISK_FULL', 'hi', () => failCalls('appendFileSync', 'ENOSPC')],
+  ['ends early', 'TRANSFER_FAILED', 'h', () => undefined],
+] as const)('an offered backup that %s is refused with %s and never served', async ([, code, text, fail]) => {
+  const store = openStore()
+  const receiver = new BackupReceiver({ store } as never)
+  const offer = { unitId, receipt, owner: 'owner', bytes: 2, keepMs: 1_000, isComplete: true }
+  const accept = (data: Buffer): Promise<void> =>
+    receiver.accept('A', { ...offer, whole: { data, crc: crc32(data) } }, new AbortController().signal)
+  const fault = fail()
+  await expect(accept(Buffer.from(text))).rejects.toMatchObject({ code })
+  expect([receiver.find('A', unitId), await store.get('A', unitId)]).toEqual([undefined, undefined])
+  fault?.repair()
+  await accept(Buffer.from('hi'))
+  expect(String(await collect(receiver.read(receiver.find('A', unitId)!, 0, 2)))).toBe('hi')
 })

@@ -11,8 +11,9 @@ import { BackupSender } from '../../../../aem/service/results/backup-sender.ts'
 import { BackupStore } from '../../../../aem/service/results/backup-store.ts'
 import { RECEIPT_CONTEXT } from '../../../../aem/service/results/receipts.ts'
 import { ResultMover } from '../../../../aem/service/results/result-mover.ts'
-import type { PeerId } from '../../../../overlay/index.ts'
+import { RoostError, type PeerId } from '../../../../overlay/index.ts'
 import { ManualEnv, peerIds } from '../../../overlay/descriptor/manual-env.ts'
+import { failCalls, failFlushes } from '../../data/failing-disk.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 
 const ids = peerIds(5) as PeerId[]
@@ -139,4 +140,28 @@ test('a revocation names the results that no remaining node has, unless their ow
   const [one, other] = (await holders()) as [PeerId, PeerId]
   expect(await lostOn(one)).toEqual([])
   expect(await lostOn(one, other)).toEqual(named)
+})
+
+test.for([
+  ['no node has room', 'DISK_FULL', () => failCalls('appendFileSync', 'ENOSPC')],
+  ['their holder cannot flush them', 'STORE_FAILED', () => failFlushes()],
+] as const)('results are not released for deletion while %s', async ([, code, fail]) => {
+  const { nodes, holders } = setUp()
+  const { mover, finder } = nodes.get(worker)!
+  const fault = fail()
+  await expect(mover.handOver(UNIT)).rejects.toMatchObject({ code })
+  expect(await holders()).toEqual([])
+  fault.repair()
+  finder.forget()
+  await mover.handOver(UNIT)
+  expect(await holders()).toHaveLength(1)
+})
+
+test('results that cannot be read are not released for deletion, and count as lost in a revocation', async () => {
+  const { nodes, element, holders } = setUp()
+  const { mover } = nodes.get(worker)!
+  element.entries = () => Promise.reject(new RoostError('STORE_FAILED', 'the disk failed'))
+  await expect(mover.handOver(UNIT)).rejects.toMatchObject({ code: 'STORE_FAILED' })
+  expect(await holders()).toEqual([])
+  expect(await mover.describeOnlyCopies(new Set([worker]))).toEqual([expect.stringContaining(JOB)])
 })

@@ -9,6 +9,7 @@ import { UnitDirectory } from '../../../../aem/execution/index.ts'
 import { unitIdOf, type JobView, type UnitExit } from '../../../../aem/protocol/index.ts'
 import { afterCopy, earlierFilesOf } from '../../../../aem/protocol/model/saved-files.ts'
 import { RoostError } from '../../../../overlay/index.ts'
+import { failCalls } from '../../data/failing-disk.ts'
 import { orderFor, quiet, temporaryDirectory } from '../../execution/fixture.ts'
 
 const HOUR_MS = 3_600_000
@@ -254,4 +255,46 @@ test('the wait for a copy is the run time that went into it, without queue time,
   expect(hoursAfter(150, 'c', { unsaved: { attempt: 1, units: [], workMs: HOUR_MS, isLost: true } })).toBe(4)
   expect(hoursAfter(201, 'd', { startedAtMs: 200 * HOUR_MS })).toBe(5)
   expect(hoursAfter(300, 'e')).toBe(16)
+})
+
+test('a copy that does not fit on the disk leaves the previous one, and the next succeeds', async () => {
+  const { grid, first, save, resumeOn, change } = await start()
+  grid.away.clear()
+  first.sh('echo good >state')
+  await save()
+  first.sh('echo better >state')
+  const fault = failCalls('writeFileSync', 'ENOSPC')
+  await expect(save()).rejects.toMatchObject({ code: 'DISK_FULL' })
+  fault.repair()
+  const { attempt, units } = change({})
+  expect((await resumeOn('c')).sh('cat state')).toBe('good\n')
+  change({ attempt, units })
+  await save()
+  expect((await resumeOn('c')).sh('cat state')).toBe('better\n')
+})
+
+test('a unit whose previous sandbox cannot be copied resumes from the logged copy, and says so', async () => {
+  const { first, save, resumeOn, change } = await start()
+  first.sh('echo good >state')
+  await save()
+  first.sh('echo better >state')
+  await first.directory.writeExit({ kind: 'exited', code: 1 })
+  change({ unsaved: { attempt: 1, units: [{ unitId: first.order.unitId, node: 'a' }], workMs: 0, isLost: false } })
+  failCalls('writeFileSync', 'ENOSPC', (path) => path.includes('/chunks/'))
+  const next = await resumeOn('a')
+  expect(next.sh('cat state')).toBe('good\n')
+  expect(readFileSync(next.directory.stream('stderr'), 'utf8')).toContain('the last files of attempt 1 are missing')
+})
+
+test('a replica refuses files that are larger than announced or than its room, and takes a correct offer', async () => {
+  const { grid, nodes, first } = await start()
+  grid.away.clear()
+  first.sh('head -c 100000 /dev/urandom >state')
+  const take = nodes.b.take.bind(nodes.b)
+  const save = () => nodes.a.save(first.order.unitId, { checkpoint: 1, place: 0, keepers: ['b'] })
+  for (const bytes of [1, 2e9]) {
+    vi.spyOn(nodes.b, 'take').mockImplementationOnce((id, saved, peer) => take(id, { ...saved, bytes }, peer))
+    await expect(save()).rejects.toMatchObject({ code: bytes === 1 ? 'MESSAGE_TOO_LARGE' : 'DISK_FULL' })
+  }
+  await save()
 })
