@@ -50,10 +50,18 @@ export async function moveLocalJobs(
   agent.yield(host.self)
   const jobIds = [...(await jobLogs.list())]
   const mover = async (): Promise<void> => {
-    for (let jobId = jobIds.shift(); jobId !== undefined; jobId = jobIds.shift())
-      await moveJob(dependencies, jobId, jobLog)
+    try {
+      for (let jobId = jobIds.shift(); jobId !== undefined; jobId = jobIds.shift())
+        await moveJob(dependencies, jobId, jobLog)
+    } catch (thrown) {
+      jobIds.length = 0
+      throw thrown
+    }
   }
-  await Promise.all(Array.from({ length: MOVING_COUNT_MAX }, mover))
+  const movers = Array.from({ length: MOVING_COUNT_MAX }, mover)
+  // After a failure the interim controller writes to the local logs again, so none may be deleted any more.
+  await Promise.allSettled(movers)
+  await Promise.all(movers)
   await ownGroup.share()
 }
 

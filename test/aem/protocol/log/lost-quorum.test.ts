@@ -1,6 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { viewOf, type JobId } from '../../../../aem/protocol/index.ts'
 import { OwnLogGroup } from '../../../../aem/protocol/log/own-group.ts'
+import { ReplicatedJobStore } from '../../../../aem/protocol/log/replicated-store.ts'
 import { RoostError, type PeerId, type Rebuild } from '../../../../overlay/index.ts'
 import { Simulation } from '../../../../sim/engine/index.ts'
 import { ALWAYS, FINALLY, JobNodes } from '../../../../sim/jobs/index.ts'
@@ -226,6 +227,38 @@ test('a former interim job survives a restart of its worker after a failover', a
   grid.restart(worker)
   await grid.sim.run(100_000)
   grid.expectWhole()
+})
+
+test('a move that fails for one job keeps a cancellation of another that is still being copied', async () => {
+  const [grid, origin, second, third] = await Grid.start()
+  grid.crash(second, third)
+  await grid.sim.run(5_000)
+  await grid.submit(60_000)
+  await grid.submit(60_000)
+  const { append } = ReplicatedJobStore.prototype
+  const slowReply = Promise.withResolvers<void>()
+  let jobId = ''
+  vi.spyOn(ReplicatedJobStore.prototype, 'append')
+    .mockRejectedValueOnce(new RoostError('GROUP_UNREACHABLE', 'no quorum'))
+    .mockImplementationOnce(async function (this: ReplicatedJobStore, id, events) {
+      await append.call(this, id, events)
+      jobId = id
+      await slowReply.promise
+    })
+  grid.restart(second, third)
+  expect(await grid.sim.until(() => jobId !== '', 20_000)).toBe(true)
+  await grid.sim.run(20)
+
+  const statement = { action: 'job.cancel', body: { jobId }, signer: USER }
+  const cancel = () => grid.nodes.services.get(origin)!.perform('cancel', jobId, statement)
+  const accepted = await grid.sim.runTask(() => cancel().catch(() => undefined), 1_000)
+  grid.sim.act(0, slowReply.resolve)
+  await grid.sim.run(5_000)
+  if (!accepted) await grid.sim.runTask(cancel, 1_000)
+  await grid.sim.run(120_000)
+  const states = [...grid.nodes.acknowledged.keys()].map((id) => viewOf(grid.log.jobLog!.log(id, 1))?.state)
+  expect(states.slice(1).toSorted()).toEqual(['cancelled', 'done'])
+  expect(grid.nodes.machines.get(origin)!.jobLogs.size).toBe(0)
 })
 
 test('interim jobs run once if their local logs cannot be deleted at first', async () => {
