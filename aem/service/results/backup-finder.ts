@@ -56,7 +56,7 @@ export class BackupFinder {
   async replicaOf(node: PeerId, unitId: UnitId): Promise<PeerId | undefined> {
     const { host, store } = this.#dependencies
     const own = await store.get(node, unitId)
-    if (!own) return (await this.otherReplicasOf(node, unitId))[0]
+    if (!own) return (await this.largest(node, unitId))[0]?.node
     // Reading a damaged backup reports the damage.
     const hasGaps = await BackupFile.open(store.pathOf(own))
       .then((file) => file.hasGaps())
@@ -66,11 +66,6 @@ export class BackupFinder {
   }
 
   /** Lists the other reachable nodes that have the largest backup of a unit that ran on `node`. */
-  async otherReplicasOf(node: PeerId, unitId: UnitId): Promise<PeerId[]> {
-    return (await this.largest(node, unitId)).map((replica) => replica.node)
-  }
-
-  /** Lists the same nodes as `otherReplicasOf`, with the size of their backups. */
   async largest(node: PeerId, unitId: UnitId): Promise<readonly Replica[]> {
     const jobId = submittedIdOf(unitId)
     const key = `${jobId} ${node}`

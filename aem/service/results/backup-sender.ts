@@ -74,7 +74,8 @@ interface Pending {
 export class BackupSender {
   readonly #dependencies: BackupSenderDependencies
   readonly #pending = new Set<Pending>()
-  readonly #stored = new Set<UnitId>()
+  /** The size of each complete backup. */
+  readonly #stored = new Map<UnitId, number>()
   readonly #followers = new BoundedMap<UnitId, PeerId>(FOLLOWERS_COUNT_MAX)
   readonly #uploads = new Semaphore(UPLOADS_COUNT_MAX)
   readonly #stopped = new AbortController()
@@ -160,6 +161,11 @@ export class BackupSender {
     return this.#stored.has(unitId)
   }
 
+  /** Returns the size of the backup that `isBackedUp` refers to, if there is one. */
+  backedUpBytes(unitId: UnitId): number | undefined {
+    return this.#stored.get(unitId)
+  }
+
   /** Whether a backup is waiting for its first attempt. */
   get hasUnsent(): boolean {
     return [...this.#pending].some(({ triesCount }) => triesCount === 0)
@@ -240,8 +246,9 @@ export class BackupSender {
   }
 
   #noteStored(group: readonly Pending[]): void {
-    for (const one of group) if (one.backup.isComplete && this.#pending.has(one)) this.#stored.add(one.order.unitId)
-    for (const oldest of this.#stored) {
+    for (const one of group)
+      if (one.backup.isComplete && this.#pending.has(one)) this.#stored.set(one.order.unitId, one.backup.bytes)
+    for (const oldest of this.#stored.keys()) {
       if (this.#stored.size <= STORED_COUNT_MAX) break
       this.#stored.delete(oldest)
     }

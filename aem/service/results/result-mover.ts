@@ -34,6 +34,8 @@ interface ResultMoverDependencies {
 interface Move {
   readonly node: PeerId
   readonly unitId: UnitId
+  /** The size of the backup, if this node holds one for `node`. */
+  readonly bytes?: number
   readonly copy: () => Promise<void>
   /** Sends a further copy to a node that is not among `holders`. */
   readonly copyAgain: (holders: readonly PeerId[]) => Promise<void>
@@ -100,7 +102,8 @@ export class ResultMover {
       if (!order || revoked.has(order.owner)) return true
       if (performance.now() > untilMs) return sender.isBackedUp(unitId)
       const sizes = await sizesElsewhere(host.self, unitId)
-      if (sizes.length > 0 && sender.isBackedUp(unitId)) return true
+      const sentBytes = sender.backedUpBytes(unitId)
+      if (sentBytes !== undefined && sizes.some((bytes) => mayBeWhole(bytes, sentBytes))) return true
       // A backup may lack large files, and a restart forgets which are whole.
       const whole = await packUnit(order, launcher, WHOLE_BYTES)
       return whole.isEmpty || sizes.some((bytes) => bytes >= whole.bytes)
@@ -192,8 +195,8 @@ export class ResultMover {
       await Promise.all(moves.map((move) => permits.run(() => attempt(move))))
     }
     this.#isMoving = true
-    await forEach(async ({ node, unitId, copyAgain }) => {
-      const holders = await this.#requireHolders(node, unitId)
+    await forEach(async ({ node, unitId, bytes, copyAgain }) => {
+      const holders = await this.#requireHolders(node, unitId, bytes)
       if (holders.length < HOLDERS_COUNT) await copyAgain(holders)
     })
     // A handover tells its holder by itself.
@@ -230,8 +233,9 @@ export class ResultMover {
     })
   }
 
-  async #confirm({ node, unitId }: Move): Promise<void> {
-    await (node === this.#dependencies.host.self ? this.#entrust([unitId], 1) : this.#requireHolders(node, unitId))
+  async #confirm({ node, unitId, bytes }: Move): Promise<void> {
+    if (node === this.#dependencies.host.self) await this.#entrust([unitId], 1)
+    else await this.#requireHolders(node, unitId, bytes)
   }
 
   /** Tells up to `count` holders of each unit's backup that they are about to have the only copies. */
@@ -252,16 +256,28 @@ export class ResultMover {
     }
   }
 
-  async #requireHolders(node: PeerId, unitId: UnitId): Promise<PeerId[]> {
-    const holders = await this.#dependencies.finder.otherReplicasOf(node, unitId)
+  async #requireHolders(node: PeerId, unitId: UnitId, heldBytes?: number): Promise<PeerId[]> {
+    const holders = await this.#holdersOf(node, unitId, heldBytes)
     if (holders.length === 0) throw new RoostError('DISK_FULL', 'no other machine has kept a backup')
     return holders
   }
 
   async #hasCopy(unitId: UnitId): Promise<boolean> {
-    const { host, finder } = this.#dependencies
-    return (await finder.replicaOf(host.self, unitId)) !== undefined
+    return (await this.#holdersOf(this.#dependencies.host.self, unitId)).length > 0
   }
+
+  /** Lists the other nodes with a unit's backup, unless theirs is smaller than the one that this node holds or has sent. */
+  async #holdersOf(node: PeerId, unitId: UnitId, heldBytes?: number): Promise<PeerId[]> {
+    const { finder, sender } = this.#dependencies
+    const wholeBytes = heldBytes ?? sender.backedUpBytes(unitId) ?? 0
+    const replicas = await finder.largest(node, unitId)
+    return replicas.filter(({ bytes }) => mayBeWhole(bytes, wholeBytes)).map((replica) => replica.node)
+  }
+}
+
+/** A size of 0 comes from a release that does not report sizes. */
+function mayBeWhole(bytes: number, wholeBytes: number): boolean {
+  return bytes === 0 || bytes >= wholeBytes
 }
 
 function describeLoss(failed: readonly Move[]): string[] {

@@ -165,3 +165,35 @@ test('results that cannot be read are not released for deletion, and count as lo
   expect(await holders()).toEqual([])
   expect(await mover.describeOnlyCopies(new Set([worker]))).toEqual([expect.stringContaining(JOB)])
 })
+
+function backUp(store: BackupStore, holder: PeerId, text: string): Promise<void> {
+  const receipt = new ManualEnv(worker).crypto.sign(RECEIPT_CONTEXT, [JOB, holder])
+  const part = { unitId: UNIT, totalBytes: text.length, offset: 0, data: Buffer.from(text), receipt }
+  return store.put(worker, { keepMs: 1_000, parts: [part] })
+}
+
+test('an earlier backup of some results does not stand in for a whole one that its holder has lost', async () => {
+  const { nodes, holders } = setUp()
+  const [{ mover }, { store }] = [nodes.get(worker)!, nodes.get(others[0]!)!]
+  await backUp(store, others[0]!, 'x')
+  store.put = () => Promise.reject(new RoostError('DISK_FULL', 'not enough space'))
+  const fault = failFlushes()
+  await expect(mover.handOver(UNIT)).rejects.toMatchObject({ code: 'STORE_FAILED' })
+  fault.repair()
+  expect(await mover.describeOnlyCopies(new Set([worker]))).toEqual([expect.stringContaining(JOB)])
+  await mover.handOver(UNIT)
+  expect(await holders()).toEqual([others[1]])
+})
+
+test('a leaving holder reports a backup that the next one has lost, although a smaller one remains', async () => {
+  const { nodes } = setUp()
+  const [small, leaving] = others as [PeerId, PeerId]
+  await backUp(nodes.get(small)!.store, small, 'x')
+  const { store, mover } = nodes.get(leaving)!
+  await backUp(store, leaving, 'whole')
+  await store.markOnlyCopies(worker, [UNIT])
+  // Whichever node is chosen acknowledges the backup, and then has none but its earlier one.
+  for (const { handover } of nodes.values()) handover.receive = async () => {}
+  while ((await mover.move({ isDryRun: false })).pendingCount > 0) await setImmediate()
+  expect((await mover.move({ isDryRun: false })).orphans).toEqual([expect.stringContaining(JOB)])
+})
