@@ -274,10 +274,14 @@ export class FolderStore {
         }
       }
       const active = new Set(uses.filter(({ idleMs }) => idleMs < this.#graceMs).map(({ name }) => name.owner))
+      const failures: unknown[] = []
       for (const [owner, kept] of wanted) {
-        await this.#chunksOf(owner).retain(kept)
-        if (!active.has(owner)) this.#chunksOf(owner).packs.release()
+        const files = this.#chunksOf(owner)
+        // Repacking one user's chunks needs room, which the garbage of the next may be taking.
+        await files.retain(kept).catch((thrown: unknown) => failures.push(thrown))
+        if (!active.has(owner)) files.packs.release()
       }
+      if (failures.length > 0) throw failures[0]
       return bytes
     })
   }

@@ -2,8 +2,10 @@ import { globSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync }
 import { expect, test } from 'vitest'
 import { sha256Of } from '../../../../aem/data/folders/index.ts'
 import type { FolderStore, SnapshotName } from '../../../../aem/data/store/index.ts'
+import { failCalls } from '../failing-disk.ts'
 import { folderWith, openStore, upload } from '../folders/fixture.ts'
 
+const NEEDED = [0, 1, 2, 20, 21, 22]
 const textOf = (at: number): string => `<${at}>`.padEnd(100, '.')
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at)
 const folderOf = (count: number): string => folderWith(Object.fromEntries(range(count).map((at) => [at, textOf(at)])))
@@ -66,4 +68,25 @@ test.for([
   nowMs += 3_600_000
   await store.collectGarbage()
   expect(packsOf(store)).toEqual([])
+})
+
+/** Stores two packs of 20 chunks for `owner`, of which a job needs the first three each. Returns its snapshot. */
+async function storeSparsePacks(store: FolderStore, owner = 'owner'): Promise<SnapshotName> {
+  await upload(store, folderOf(20), owner)
+  await upload(store, folderOf(40), owner)
+  const name = await upload(store, folderWith(Object.fromEntries(NEEDED.map((at) => [at, textOf(at)]))), owner)
+  store.touch(name, 'job')
+  return name
+}
+
+test('collection frees the space of other users if the disk is too full to repack the chunks of one', async () => {
+  let nowMs = Date.now()
+  const store = openStore({ bytesMax: 0, wallMs: () => nowMs, isUnfinished: () => true })
+  const name = await storeSparsePacks(store, 'b')
+  for (const owner of ['a', 'c']) await upload(store, folderOf(20), owner)
+  nowMs += 3_600_000
+  failCalls('writeFileSync', 'ENOSPC')
+  await expect(store.collectGarbage()).rejects.toMatchObject({ code: 'DISK_FULL' })
+  expect(globSync(`${store.root}/[ac]/chunks/*/*`)).toEqual([])
+  expect(NEEDED.map((at) => read(store, name, at))).toEqual(NEEDED.map(textOf))
 })
