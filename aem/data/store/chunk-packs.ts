@@ -121,11 +121,15 @@ export class ChunkPacks {
     const { unused = [], used = [] } = Object.groupBy(sparse, (pack) => (kept.has(pack) ? 'used' : 'unused'))
     // This comes first, because a full disk has no room for new packs.
     await this.#remove(unused)
-    for (const pack of used) {
-      this.write(kept.get(pack)!.flatMap(([sha256]) => withName(sha256, this.read(sha256))))
-      if (slice.isOver) await slice.next()
+    try {
+      for (const pack of used) {
+        this.write(kept.get(pack)!.flatMap(([sha256]) => withName(sha256, this.read(sha256))))
+        if (slice.isOver) await slice.next()
+      }
+    } finally {
+      // Even after a failure, the next call removes the packs whose chunks have moved.
+      if (used.length > 0) await sync()
     }
-    if (used.length > 0) await sync()
     await this.#remove(used)
   }
 

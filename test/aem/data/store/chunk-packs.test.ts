@@ -2,7 +2,7 @@ import { globSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync }
 import { expect, test } from 'vitest'
 import { sha256Of } from '../../../../aem/data/folders/index.ts'
 import type { FolderStore, SnapshotName } from '../../../../aem/data/store/index.ts'
-import { failCalls } from '../failing-disk.ts'
+import { failCalls, failFlushes } from '../failing-disk.ts'
 import { folderWith, openStore, upload } from '../folders/fixture.ts'
 
 const NEEDED = [0, 1, 2, 20, 21, 22]
@@ -90,3 +90,21 @@ test('collection frees the space of other users if the disk is too full to repac
   expect(globSync(`${store.root}/[ac]/chunks/*/*`)).toEqual([])
   expect(NEEDED.map((at) => read(store, name, at))).toEqual(NEEDED.map(textOf))
 })
+
+test.for(['is full', 'cannot flush'])(
+  'collection keeps a pack until its successor is durable if the disk %s',
+  async (how) => {
+    let nowMs = Date.now()
+    const store = openStore({ bytesMax: 0, wallMs: () => nowMs, isUnfinished: () => true })
+    const name = await storeSparsePacks(store)
+    nowMs += 3_600_000
+    failFlushes()
+    let writesCount = 0
+    const full = failCalls('writeFileSync', 'ENOSPC', () => how === 'is full' && ++writesCount > 1)
+    await expect(store.collectGarbage()).rejects.toThrow()
+    full.repair()
+    await expect(store.collectGarbage()).rejects.toMatchObject({ code: 'STORE_FAILED' })
+    const restarted = openStore({}, store.root)
+    expect(NEEDED.map((at) => read(restarted, name, at))).toEqual(NEEDED.map(textOf))
+  },
+)
