@@ -50,7 +50,12 @@ export class CheckpointFiles {
   ): Promise<void> {
     const directory = this.#directory(unit.jobId)
     const file = join(directory, `${nameOf(unit)}${sha256}`)
-    if (await stat(file).catch(() => undefined)) return
+    const syncDirectories = (): Promise<unknown> => Promise.all([directory, dirname(directory), this.#root].map(sync))
+    if (await stat(file).catch(() => undefined)) {
+      // The call that stored it may have failed at this step, or may not have finished it.
+      await syncDirectories().catch((thrown: unknown) => Promise.reject(cannotStore(thrown)))
+      return
+    }
     const keptBytes = (await this.#bytes()) + this.#incomingBytes
     if (keptBytes + bytes > this.#bytesMax)
       throw new RoostError(
@@ -66,10 +71,10 @@ export class CheckpointFiles {
       await write(unfinished)
       await sync(unfinished)
       await rename(unfinished, file)
-      await Promise.all([directory, dirname(directory), this.#root].map(sync))
+      await syncDirectories()
     } catch (thrown) {
       await rm(unfinished, { force: true })
-      throw diskError(thrown, 'cannot store the checkpoint', 'STORE_FAILED')
+      throw cannotStore(thrown)
     } finally {
       this.#incomingBytes -= bytes
     }
@@ -137,6 +142,10 @@ export class CheckpointFiles {
 
 /** File name prefix of incomplete archives. */
 const UNFINISHED = 'new-'
+
+function cannotStore(thrown: unknown): RoostError {
+  return diskError(thrown, 'cannot store the checkpoint', 'STORE_FAILED')
+}
 
 function nameOf({ jobId, checkpoint, place }: SavedUnit): string {
   return `${elementOf(jobId)}-${checkpoint}-${place}-`

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { CheckpointFiles } from '../../../../aem/data/store/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
+import { failFlushes } from '../failing-disk.ts'
 
 const JOB = '7m2k4qz0abcdefghjkmnpqrstv'
 const content = (text: string) => ({ bytes: text.length, sha256: text.repeat(64).slice(0, 64) })
@@ -56,4 +57,15 @@ test('transfers in progress count towards the size limit', async () => {
       await writeFile(path, '123456')
     })
   await keep(0, () => expect(keep(1)).rejects.toMatchObject({ code: 'DISK_FULL' }))
+})
+
+test('does not acknowledge a repeated archive whose directory cannot be flushed', async () => {
+  const files = new CheckpointFiles(temporaryDirectory())
+  const unit = { jobId: JOB, checkpoint: 1, place: 0 }
+  const keep = (): Promise<void> => files.keep(unit, content('a'), write('a'))
+  const fault = failFlushes((path) => path.endsWith('/checkpoints'))
+  for (const _ of [1, 2]) await expect(keep()).rejects.toMatchObject({ code: 'STORE_FAILED' })
+  fault.repair()
+  await keep()
+  expect(await files.find(unit)).toMatchObject(content('a'))
 })
