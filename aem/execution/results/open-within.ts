@@ -13,7 +13,6 @@ const READ = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
  * running unit swaps in a link between the check and the open.
  */
 export function openWithin(root: string, name: string): number {
-  let reason = 'it is not a regular file in the sandbox'
   try {
     const file = realpathSync.native(resolve(root, name))
     if (file.startsWith(join(realpathSync.native(root), sep))) {
@@ -23,9 +22,10 @@ export function openWithin(root: string, name: string): number {
     }
   } catch (thrown) {
     const { code } = thrown as NodeJS.ErrnoException
-    reason = code === 'ENOENT' ? 'the file no longer exists' : `the file cannot be read (${code})`
+    const reason = code === 'ENOENT' ? 'the file no longer exists' : `the file cannot be read (${code})`
+    throw new RoostError('RECORD_NOT_FOUND', reason, { cause: thrown })
   }
-  throw new RoostError('RECORD_NOT_FOUND', reason)
+  throw new RoostError('RECORD_NOT_FOUND', 'it is not a regular file in the sandbox')
 }
 
 /**

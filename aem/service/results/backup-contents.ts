@@ -35,6 +35,8 @@ export async function fitFiles(results: UnitResults, bytesMax: number): Promise<
       files.push(file)
       filesBytes += file.bytes
     } catch (thrown) {
+      // A backup that gave up on this file would let a move delete it.
+      if (isShortage(thrown)) throw thrown
       failures.set(at, (thrown as Error).message)
     }
   }
@@ -55,6 +57,12 @@ export async function fitFiles(results: UnitResults, bytesMax: number): Promise<
     if (slice.isOver) await slice.next()
   }
   return { entries, files: files as Iterable<FileEntry>, filesBytes, isComplete }
+}
+
+/** Whether a read failed for lack of descriptors or memory, which says nothing about the file. */
+function isShortage(thrown: unknown): boolean {
+  const { code = '' } = ((thrown as Error).cause ?? thrown) as NodeJS.ErrnoException
+  return ['EMFILE', 'ENFILE', 'ENOMEM'].includes(code)
 }
 
 /** Returns the entry that replaces a file that could not be hashed. */

@@ -46,3 +46,13 @@ test('a backup stores the smallest files that fit, each once, where its name fir
     }),
   )
 })
+
+test('a lack of descriptors fails the backup instead of marking a file as unreadable', async () => {
+  const cause = Object.assign(new Error('too many open files'), { code: 'EMFILE' })
+  const failure = new Error('the file cannot be read', { cause })
+  const results = resultsOf([{ type: 'file', name: 'a', bytes: 1, mode: 0o644, mtimeMs: 1 }])
+  results.read = () => {
+    throw failure
+  }
+  await expect(fitFiles(results, 10)).rejects.toBe(failure)
+})
