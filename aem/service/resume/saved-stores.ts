@@ -86,7 +86,11 @@ export class SavedStores {
   }
 
   async sweep(): Promise<void> {
-    for (const jobId of await readdir(this.#root).catch(() => [])) await this.collectGarbage(jobId)
+    const failures: unknown[] = []
+    // One job's failure must not keep the space of the others from being freed.
+    for (const jobId of await readdir(this.#root).catch(() => []))
+      await this.collectGarbage(jobId).catch((thrown: unknown) => failures.push(thrown))
+    if (failures.length > 0) throw failures[0]
   }
 
   #open(jobId: JobId): JobStore {
