@@ -13,8 +13,8 @@ const NAME_CHARS_MAX = 48
 export class Lookalikes {
   readonly #cache: Session['cache']
   readonly #opened = new RecentMap<string, readonly number[]>(REMEMBERED_COUNT_MAX)
-  /** The original of each copied directory that had only one match. */
-  readonly #originals = new RecentMap<number, number>(REMEMBERED_COUNT_MAX)
+  /** The possible originals of each copied directory. */
+  readonly #originals = new RecentMap<number, readonly number[]>(REMEMBERED_COUNT_MAX)
 
   constructor(cache: Session['cache']) {
     this.#cache = cache
@@ -29,13 +29,14 @@ export class Lookalikes {
 
   /** Returns the opened entries that best match a copy with these attributes, preferring those in its directory's original. */
   originalsOf(copy: Inode, stat: Stat): Inode[] {
-    const parent = copy.name && this.#originals.get(copy.name.at)
+    const parents = (copy.name && this.#originals.get(copy.name.at)) ?? []
     const isDirectory = (stat.mode & FILE_TYPE.mask) === FILE_TYPE.directory
-    if (isDirectory) this.#noteNamesakes(copy, [parent, ...this.#alike(copy, stat).map(({ name }) => name?.at)])
+    if (isDirectory) this.#noteNamesakes(copy, [...parents, ...this.#alike(copy, stat).map(({ name }) => name?.at)])
     const alike = this.#alike(copy, stat)
-    const inParent = alike.filter(({ name }) => name && name.at === parent)
+    const inParent = alike.filter(({ name }) => name && parents.includes(name.at))
     const best = inParent.length > 0 ? inParent : alike
-    if (isDirectory && best[0] && best.length === 1) this.#originals.set(copy.id, best[0].id)
+    const ids = best.map(({ id }) => id)
+    if (isDirectory && ids.length > 0) this.#originals.set(copy.id, ids)
     return best
   }
 

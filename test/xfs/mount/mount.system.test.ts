@@ -135,9 +135,9 @@ def code(call, *args):
       member=12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe
       fs group v many $member >&2; fs group v few $member >&2; fs mkdir v:/tools; fs chgrp many v:/tools; cd a/tools
       mkdir -p d/sub d/open; echo x | tee d/f d/sub/g d/open/f >&2; touch -r d/f d/open/f
-      chmod 640 d/f d/open/f; chmod 750 d d/sub d/open; sync -f .
+      chmod 640 d/f d/open/f; chmod 750 d d/sub d/open; touch -r d d/sub; touch -d 2020-01-01 d/open; sync -f .
       fs chgrp few v:/tools/d{,/f,/sub}; cd ../../b/tools
-      cat d/open/f >&2; rsync -a d/ copy/; gzip d/f; sync -f .
+      cat d/open/f >&2; ls d/sub >&2; rsync -a d/ copy/; gzip d/f; sync -f .
       for name in d/f.gz copy copy/{f,sub,open,open/f}; do
         fs --json stat v:/tools/$name | python3 -c "import json, sys; e = json.load(sys.stdin); print('%o' % e['mode'], e['group'])"
       done`)
