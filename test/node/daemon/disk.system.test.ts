@@ -112,6 +112,8 @@ describe('a full disk', () => {
     await full.up('--join', (await other.json('invite')).ticket)
     await other.untilAlive(2)
     disk.fill()
+    // A job's reason comes from the gossiped descriptor, and is rewritten only once a minute.
+    await expect.poll(async () => JSON.stringify(await other.ask('/nodes'))).toContain('disk is full')
     writeFileSync(join(other.home, 'job.json'), JSON.stringify({ run: 'true', where: 'Name == "full"' }))
     const { id } = await other.json('submit', 'job.json')
     await expect.poll(async () => (await other.run('why', id)).stdout).toContain('disk is full')
