@@ -96,8 +96,11 @@ test('it holds no replica, file, backup or ticket, so the grid works on after it
     ['ps', '--all'],
     ['fs', 'ls'],
     ...['volumes', 'jobs', 'nodes'].map((table) => ['sql', `select count(*) from ${table}`]),
-  ])
-    expect(await server.run(...words)).toMatchObject({ status: 0, stderr: '' })
+  ]) {
+    const { status, stderr } = await server.run(...words)
+    // A query that takes over a second reports its progress.
+    expect([status, stderr.replaceAll(/^running the query .*\n/gm, '')]).toEqual([0, ''])
+  }
 })
 
 test('it is the same node at every boot, applies its profile again, and leaves a sound audit log', async () => {
