@@ -62,7 +62,7 @@ test('workers download input URLs, and show reports a failed download', async ()
   const job = (from: string): string =>
     `run: cat there/data.bin\nnodes: 2\nstage: { from: { there/data.bin: "${from}" } }`
   await logs(terminal.context, await submitted(terminal, job(url)), { follow: true })
-  expect(terminal.stdout()).toBe('some words'.repeat(2))
+  expect(terminal.stdout()).toBe('some words\nsome words')
   expect(asked).toHaveLength(2)
 
   const id = await submitted(terminal, job(`${url}x?key=sesame`))
