@@ -112,6 +112,8 @@ export class Nemesis {
     if (soakMinutes !== undefined) this.#violations.push(...checkFootprints(footprints))
     this.#grid.marks.hurry()
     await this.#grid.settle()
+    // The final checks expect a copy of every chunk on this machine, whose store is full by now.
+    if (soakMinutes !== undefined) await this.#grid.admin.roost('node', 'offer', '--disk', 'all')
     this.#say('healed')
     this.#violations.push(...(await this.#clients.finish()))
   }
