@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { until, type Machine } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
-/** n2 is left alone. It has a replica of n1's volume and job log without a vote, and has run n1's job. */
+/** n2 is left alone. It has a replica of n1's volume and job log without a vote. */
 
 const machines: Machine[] = []
 let members: Member[]
@@ -21,7 +21,8 @@ beforeAll(async () => {
   await until('both stores are found', async () => (await gone.ask('/xfs/stores')).stores.length === 2)
   await Promise.all([gone.json('fs', 'mk', 'theirs'), left.json('fs', 'mk', 'ours')])
   await gone.json('fs', 'put', file, 'theirs:/')
-  expect(await gone.run('run', '--where', 'Name == "n2"', '--', 'echo', 'hello')).toMatchObject({ status: 0 })
+  // A job on n2 that took over 300 ms would give it the log's vote.
+  expect(await gone.run('run', '--where', 'Name == "n1"', '--', 'echo', 'hello')).toMatchObject({ status: 0 })
   job = (await gone.ask('/aem/jobs?all=true')).jobs[0].id
   await until('the job is replicated', async () => (await gone.ask(`/aem/jobs/${job}`)).copies === 2)
   await gone.kill(members[0]!.daemon)
