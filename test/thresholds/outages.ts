@@ -15,25 +15,31 @@ export interface Outage {
   readonly fault: (typeof FAULTS)[number]
 }
 
-/** `same FILE` accepts the output of an earlier attempt before the expected lines only if the command has reported it. */
+/**
+ * `started FILE [PID]` waits for the output of a background command, by default the last. `same FILE` accepts the output
+ * of an earlier attempt before the expected lines only if the command has reported it. `$gated` counts like `$count`, but
+ * its first attempt waits for SIGUSR1 after one line, so that it cannot end before its slowest reader has started.
+ */
 const PRELUDE = `outage() { touch begun; until [ -e away ]; do sleep 0.05; done; }
-  started() { for file; do until [ -s $file ]; do kill -0 $!; sleep 0.05; done; done; }
+  started() { until [ -s $1 ]; do kill -0 \${2:-$!} || test -s $1 || { echo "$1 is empty"; exit 1; }; sleep 0.05; done; }
   same() {
     if grep -q 'stdout includes earlier attempts' ../log; then tail -n $LINES_COUNT $1; else cat $1; fi | cmp - <(seq $LINES_COUNT)
   }
-  count="for line in \\$(seq $LINES_COUNT); do echo \\$line; sleep 1; done"`
+  count="for line in \\$(seq $LINES_COUNT); do echo \\$line; sleep 1; done"
+  gated="trap : USR1; echo 1; [ \\$ROOST_ATTEMPT -gt 1 ] || sleep 600
+    for line in \\$(seq 2 $LINES_COUNT); do sleep 1; echo \\$line; done"`
 
 const SCRIPTS = {
-  attached: `n1 run $ON2 "$count" >run & run=$!; started run
-    n1 logs -f @last >logs & logs=$!
+  attached: `n1 run $ON2 "$gated" >run & run=$!; started run
+    n1 logs -f @last >logs & logs=$!; started logs
     id=$(sed -n 's/^job \\([0-9a-z]*\\)$/\\1/ip' ../log)
     curl -sSfN --unix-socket "$SOCKET" "http://roost/v1/jobs/$id/logs?follow=true&stream=stdout" >api & api=$!
-    started logs api; outage
+    started api; n1 job signal @last USR1; outage
     wait $run; same run; wait $logs; same logs; wait $api; same api`,
   elements: `n1 run $ON2 --label --array 1-2 "$count" >run & started run; outage; wait $!
     for element in 1 2; do sed -n "s/^\\[$element[^ ]* //p" run >one; same one; done`,
   tasks: `n1 slurm srun -N 2 -l sh -c "$count" >srun & srun=$!
-    n1 run -n 2 --label "$count" >run & started srun run; outage; wait $!
+    n1 run -n 2 --label "$count" >run & started run; started srun $srun; outage; wait $!
     for unit in 0 1; do sed -n "s/^\\[$unit] //p" run >one; same one; done
     # srun is never retried, so it may fail.
     if wait $srun; then for task in 0 1; do sed -n "s/^$task: //p" srun >one; same one; done; fi`,
