@@ -371,14 +371,15 @@ describe.each(TOKEN_SCOPES)('an API token with the scope %s', (scope) => {
       WRONG_KIND,
     ))
 
-  test.skipIf(scope === 'admin')('is refused every route that needs another scope, even with a signature', () =>
-    expectAnswers(
-      routesWhere((rule) => rule.callers.includes('owner') && !includes(rule.scope)),
-      asToken,
-      LACKS_SCOPE,
-      (route) => (rules[route]!.signed ? signedSampleOf(route, callers.owner) : sampleOf(route)),
-    ),
-  )
+  // The scope `admin` includes all others.
+  if (scope !== 'admin')
+    test('is refused every route that needs another scope, even with a signature', () =>
+      expectAnswers(
+        routesWhere((rule) => rule.callers.includes('owner') && !includes(rule.scope)),
+        asToken,
+        LACKS_SCOPE,
+        (route) => (rules[route]!.signed ? signedSampleOf(route, callers.owner) : sampleOf(route)),
+      ))
 
   // The routes for `admin` alone take effect, so they are tried last.
   test('reaches the routes of its scope', () =>
