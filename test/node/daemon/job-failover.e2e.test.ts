@@ -6,6 +6,7 @@ import { connect } from '../../../client.ts'
 import { longTest } from '../../support/long-test.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { gridOf, stablePort, type Member } from '../../support/machines.ts'
+import { untilCaughtUp } from '../../support/procedures.ts'
 
 /** Tests the failover of jobs that are replicated on three real daemons when their submit node dies. */
 
@@ -106,6 +107,8 @@ test('a job and its files are replicated once the grid grows to three nodes, and
   await until('both have it', async () => (await first.machine.ask(`/aem/jobs/${id}`)).copies === 2)
   third.daemon = await third.machine.up()
   await second.machine.untilReplicated(id)
+  // The leader counts the new replica one round trip before that replica learns of its vote.
+  await untilCaughtUp(third.machine, [first.machine])
   await kill(first)
   fourth.daemon = await fourth.machine.up()
   await until('it is done', async () => (await stateOf(second, id)) === 'done', 60_000)
