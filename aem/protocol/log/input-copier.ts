@@ -34,11 +34,18 @@ export class InputCopier {
     this.#dependencies = dependencies
   }
 
-  /** Copies the inputs of unfinished jobs to other replicas, which need them after a failover. Skips recent copies. */
-  async copy(jobLog: ReplicatedJobLog | undefined, others: readonly PeerId[]): Promise<void> {
+  /**
+   * Copies the inputs of unfinished jobs, by default all, to other replicas, which need them after a failover. Skips
+   * recent copies.
+   */
+  async copy(
+    jobLog: ReplicatedJobLog | undefined,
+    others: readonly PeerId[],
+    jobIds?: readonly JobId[],
+  ): Promise<void> {
     const { host, inputs } = this.#dependencies
     if (others.length === 0) return
-    await this.#forEachUnfinished(jobLog, async (view, [first]) => {
+    await this.#forEachUnfinished(jobLog, jobIds, async (view, [first]) => {
       const key = [view.id, ...others].join(' ')
       if (first?.type !== 'submitted' || this.#copied.has(key)) return
       if (view.description.stage.snapshot && !view.description.checkpoint?.from)
@@ -52,7 +59,7 @@ export class InputCopier {
 
   /** Copies the checkpoints of unfinished jobs and elements to other replicas. Saved files follow a log by themselves. */
   async copyCheckpoints(jobLog: ReplicatedJobLog | undefined, others: readonly PeerId[]): Promise<void> {
-    await this.#forEachUnfinished(jobLog, async (view, events) => {
+    await this.#forEachUnfinished(jobLog, undefined, async (view, events) => {
       if (!view.description.checkpoint) return
       for (const job of view.array ? checkpointedElements(view.array, events) : [view])
         await this.#dependencies.inputs.spreadCheckpoints?.(job, others)
@@ -62,11 +69,12 @@ export class InputCopier {
   /** Throws the first error. Unless the receivers are at fault, it first visits the other jobs. */
   async #forEachUnfinished(
     jobLog: ReplicatedJobLog | undefined,
+    jobIds: readonly JobId[] | undefined,
     visit: (view: JobView, events: readonly JobEvent[]) => Promise<void>,
   ): Promise<void> {
     const { jobLogs } = this.#dependencies
     const errors: unknown[] = []
-    for (const id of new Set([...((await jobLogs?.list()) ?? []), ...(jobLog?.jobs() ?? [])])) {
+    for (const id of jobIds ?? new Set([...((await jobLogs?.list()) ?? []), ...(jobLog?.jobs() ?? [])])) {
       const log = jobLog?.log(id, 1) ?? []
       const events = log.length > 0 || !jobLogs ? log : await jobLogs.read(id, 1)
       const view = viewOf(events)

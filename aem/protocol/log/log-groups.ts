@@ -28,6 +28,7 @@ import { LeaderWatcher, type LogReplica } from './leader-watcher.ts'
 import type { LocalJobStore } from './local-store.ts'
 import { jobLogInspector } from './log-inspector.ts'
 import type { JobLogStatus } from './log-status.ts'
+import { MissedCopies } from './missed-copies.ts'
 import { moveLocalJobs, requireReplicable } from './move-local-jobs.ts'
 import { hasFullChain } from './orphaned-log.ts'
 import { OwnLogGroup } from './own-group.ts'
@@ -81,6 +82,7 @@ export class LogGroups extends LocalReplicas {
   readonly #clients = new Map<string, LogGroupClient>()
   readonly #ownGroup: OwnLogGroup
   readonly #inputCopier: InputCopier
+  readonly #missedCopies: MissedCopies
   readonly #formats: ReplicaFormats
   readonly #interim: InterimJobs
   readonly #router: SubmissionRouter
@@ -99,6 +101,11 @@ export class LogGroups extends LocalReplicas {
     this.#own = this.nameOf(host.self)
     this.#use = new LogUse(host.runtime)
     this.#inputCopier = new InputCopier(dependencies)
+    this.#missedCopies = new MissedCopies({
+      host,
+      groupOf: (origin) => this.groupOf(origin),
+      copy: (origin, peer, jobIds) => this.#inputCopier.copy(this.logs.get(this.nameOf(origin)), [peer], jobIds),
+    })
     this.#interim = new InterimJobs(dependencies.agent, dependencies.localJobs)
     this.#formats = new ReplicaFormats(host.nodes, () => this.#ownViews().map(({ description }) => description))
     this.#ownGroup = new OwnLogGroup({
@@ -114,6 +121,8 @@ export class LogGroups extends LocalReplicas {
       hasUnfinishedJobs: () => (this.logs.get(this.#own)?.unfinished.size ?? 0) > 0,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
       copyInputs: (others) => this.#inputCopier.copy(this.logs.get(this.#own), others),
+      copyInputsLater: (standbys) =>
+        this.copyLater(host.self, standbys, [...(this.logs.get(this.#own)?.unfinished ?? [])]),
       offerCheckpoints: (peer) => {
         if (!this.#formats.reads(peer, EXTENSIONS_FORMAT)) return
         const copying = this.#inputCopier.copyCheckpoints(this.logs.get(this.#own), [peer])
@@ -146,8 +155,11 @@ export class LogGroups extends LocalReplicas {
     return withoutAbsentStandbys(replicasOf(group.configuration), group, host).length
   }
 
-  /** Runs `copy`, which stores a job's data on a majority of the given replicas, so that no standby can block it. */
-  copyToReplicas(origin: PeerId, copy: (replicas: readonly PeerId[]) => Promise<void>): Promise<void> {
+  /**
+   * Runs `copy`, which stores a job's data on a majority of the given replicas, so that no standby can block it. Returns
+   * the standbys that were left out.
+   */
+  copyToReplicas(origin: PeerId, copy: (replicas: readonly PeerId[]) => Promise<void>): Promise<readonly PeerId[]> {
     const targets = {
       host: this.#dependencies.host,
       sleep: (delayMs: number) => this.#env!.sleep(delayMs),
@@ -155,6 +167,11 @@ export class LogGroups extends LocalReplicas {
       replicas: () => this.replicasOf(origin),
     }
     return copyToReplicas(targets, copy)
+  }
+
+  /** Has the files of accepted jobs copied to the standbys that were left out, once they have caught up. */
+  copyLater(origin: PeerId, standbys: readonly PeerId[], jobIds: readonly JobId[]): void {
+    this.#missedCopies.add(origin, standbys, jobIds)
   }
 
   /**
@@ -239,6 +256,7 @@ export class LogGroups extends LocalReplicas {
       formats: this.#formats,
       interim: this.#interim,
       inputCopier: this.#inputCopier,
+      missedCopies: this.#missedCopies,
       client: (name) => this.#client(name),
       releaseOwn: () => this.#watcher?.release(this.#own),
       createIfNeeded: () => this.#createIfNeeded(),

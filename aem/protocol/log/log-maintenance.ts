@@ -5,6 +5,7 @@ import { LOG_GROUP_KIND, type LogHost, type ControllerHost, type LogGroupClient 
 import type { InputCopier, InputReplicator } from './input-copier.ts'
 import type { InterimJobs } from './interim-jobs.ts'
 import type { LocalJobStore } from './local-store.ts'
+import type { MissedCopies } from './missed-copies.ts'
 import { OrphanedLog } from './orphaned-log.ts'
 import type { OwnLogGroup } from './own-group.ts'
 import type { ReplicaFormats } from './replica-formats.ts'
@@ -25,6 +26,7 @@ interface LogMaintenanceDependencies {
   readonly interim: InterimJobs
   readonly inputs: InputReplicator
   readonly inputCopier: InputCopier
+  readonly missedCopies: MissedCopies
   readonly expired: (ended: readonly JobView[]) => readonly JobId[]
   readonly client: (name: string) => LogGroupClient
   /** Stops controlling this node's own log, so that it is claimed again. */
@@ -54,6 +56,7 @@ export class LogMaintenance {
     return runTask({ runtime, log, sleep: (delayMs) => env.sleep(delayMs) }, options, async () => {
       look++
       const isDue = look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0
+      this.#dependencies.missedCopies.startDue()
       this.#maintainOrphans(isDue)
       if (this.#ownGroup.isShared && !this.#dependencies.localJobs.isClosed) await this.#leaveLocalStore()
       await this.#takeOwnLog()

@@ -48,6 +48,8 @@ export interface OwnLogGroupDependencies {
   readonly sleep: (delayMs: number) => Promise<void>
   /** Copies the jobs' input files to other members. Fails if they do not reach a majority. */
   readonly copyInputs: (others: readonly PeerId[]) => Promise<void>
+  /** Has the jobs' input files copied to these standbys once they have caught up. */
+  readonly copyInputsLater: (standbys: readonly PeerId[]) => void
   /** Starts copying the jobs' checkpoints to a new member. They can take hours, so nothing waits for them. */
   readonly offerCheckpoints?: (peer: PeerId) => void
 }
@@ -150,7 +152,8 @@ export class OwnLogGroup {
   /** Copies input files to all members, then delegates to them. */
   async share(): Promise<void> {
     const members = this.members()
-    await this.#copyToMembers()
+    const leftOut = await this.#copyToMembers()
+    this.#dependencies.copyInputsLater(leftOut)
     await this.#delegate(members)
   }
 
@@ -209,7 +212,7 @@ export class OwnLogGroup {
     await this.#delegate([host.self])
   }
 
-  #copyToMembers(): Promise<void> {
+  #copyToMembers(): Promise<readonly PeerId[]> {
     const { host, sleep } = this.#dependencies
     const targets = { host, sleep, group: () => this.group, replicas: () => this.members() }
     return copyToReplicas(targets, (replicas) => this.#copyInputs(replicas))

@@ -2,7 +2,7 @@ import { Absences, joinersOf, type GroupState, type PeerId } from '../../../over
 import { membersOf, type LogHost } from './group.ts'
 
 /** The delay between attempts to copy input files, which may be large, to a new member. */
-const COPY_RETRY_MS = 60_000
+export const COPY_RETRY_MS = 60_000
 
 /** Tracks the members of a job log's group that may lack its jobs' files, and copies those once a member has the log. */
 export class PendingCopies {

@@ -12,19 +12,22 @@ interface CopyTargets {
 
 /**
  * Runs `copy`, which stores a job's data on a majority of the given replicas. As with the log itself, a standby gets its
- * copy while it is up, but blocks nothing: the copy starts again without one that goes away.
+ * copy while it is up, but blocks nothing: the copy starts again without one that goes away. Returns the standbys
+ * that were left out.
  */
 export async function copyToReplicas(
   { host, group, replicas, sleep }: CopyTargets,
   copy: (replicas: readonly PeerId[]) => Promise<void>,
-): Promise<void> {
+): Promise<readonly PeerId[]> {
   const listActive = (): readonly PeerId[] => withoutAbsentStandbys(replicas(), group(), host)
-  if (!group()?.configuration.standbys) return copy(replicas())
+  const listOthers = (targets: readonly PeerId[]): readonly PeerId[] =>
+    replicas().filter((peer) => peer !== host.self && !targets.includes(peer))
+  if (!group()?.configuration.standbys) return copy(replicas()).then(() => [])
   try {
     for (;;) {
       const targets = listActive()
       const copied = copy(targets).then(() => true)
-      do if (await Promise.race([copied, sleep(POLL_MS)])) return
+      do if (await Promise.race([copied, sleep(POLL_MS)])) return listOthers(targets)
       while (targets.every((peer) => listActive().includes(peer)))
     }
   } catch (error) {
@@ -32,6 +35,7 @@ export async function copyToReplicas(
     if (voters.length !== 1 || asRoostError(error).code !== 'GROUP_UNREACHABLE') throw error
     host.log.warn({ error }, "failed to copy a job's files to the standbys of its log")
     await copy(voters)
+    return listOthers(voters)
   }
 }
 

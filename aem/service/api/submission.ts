@@ -38,7 +38,7 @@ export async function submitJob(
   dependencies: SubmitDependencies,
   { isInterim = false } = {},
 ): Promise<JobView> {
-  const { agent, inputs, crypto } = dependencies
+  const { agent, inputs, crypto, logGroups } = dependencies
   const jobId = jobIdOf(form.statement, crypto)
   const { inputs: files, controller: origin, description } = verified.submission
   const [volume] = volumesOf(description)
@@ -54,15 +54,20 @@ export async function submitJob(
   const submitted = await agent.submitted(verified)
   if (submitted) return submitted
   dependencies.policyOf({ owner: verified.owner, description }).require()
-  const replicate = (copy: (replicas: readonly PeerId[]) => Promise<void>): Promise<void> =>
-    isInterim ? copy([]) : dependencies.logGroups.copyToReplicas(origin, copy)
+  const leftOut: PeerId[] = []
+  const replicate = async (copy: (replicas: readonly PeerId[]) => Promise<void>): Promise<void> => {
+    if (isInterim) await copy([])
+    else leftOut.push(...(await logGroups.copyToReplicas(origin, copy)))
+  }
   // A job that resumes from a checkpoint finds its folder there.
   if (description.stage.snapshot && !description.checkpoint?.from)
     await replicate((replicas) => dependencies.folders.keep(form.statement, replicas))
   await inputs.write(jobId, files, bytesByName(files, form))
   if (files.length > 0 && !isInterim) await replicate((replicas) => dependencies.inputReplication.copy(form, replicas))
   try {
-    return await agent.submit(verified, { isInterim })
+    const view = await agent.submit(verified, { isInterim })
+    logGroups.copyLater(origin, leftOut, [jobId])
+    return view
   } catch (thrown) {
     const error = asRoostError(thrown)
     // If the outcome is uncertain, the job may exist and need its files. The sweep at the next start removes orphans.

@@ -1,4 +1,5 @@
 import { buffer } from 'node:stream/consumers'
+import { setTimeout as pause } from 'node:timers/promises'
 import { staggered } from '../../../lib/common/index.ts'
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
 import type { FetchInput } from '../../execution/index.ts'
@@ -11,6 +12,9 @@ import { LOCAL_COPY, toMajority, type InputFiles } from '../../data/store/index.
 const COPY_MS_MAX = 60_000
 /** How long a node gets to answer before the next is asked as well. */
 const HEAD_START_MS = 2_000
+/** How long a unit waits for a node that may have its file, and may be restarting. It holds its cores meanwhile. */
+const FETCH_MS_MAX = 5 * 60_000
+const FETCH_AGAIN_MS = 2_000
 /** The memory for copies that continue after a majority has the files. Further ones are cancelled. */
 const BACKGROUND_BYTES_MAX = 64 * 1024 ** 2
 
@@ -65,16 +69,35 @@ export class InputReplication {
   /** Reads a file on a replica of the job's log, which may have missed its own copy. */
   read({ id, controller }: Pick<JobView, 'id' | 'controller'>, input: InputFile): Promise<ReadableStream<Uint8Array>> {
     const { self, replicasOf } = this.#dependencies
-    return this.#readFrom([self, ...replicasOf(controller)], id, input, AbortSignal.timeout(COPY_MS_MAX))
+    return this.#readFrom([self, ...replicasOf(controller)], id, input, AbortSignal.timeout(COPY_MS_MAX)).catch(
+      ({ errors }: AggregateError) => Promise.reject(errors.at(-1)),
+    )
   }
 
-  /** Reads a unit's file from the job's controller, its origin or another replica. */
-  readonly fetch: FetchInput = (order, name, signal) => {
+  /** Reads a unit's file from the job's controller, its origin or another replica. Waits a while for those that are down. */
+  readonly fetch: FetchInput = async (order, name, signal) => {
     const input = [...order.inputs, order.secrets, order.items?.input].find((file) => file?.name === name)!
     const { jobId, controller: origin, holders: replicas = [] } = order
-    return this.#readFrom([this.#dependencies.controllerOf(origin), origin, ...replicas], jobId, input, signal)
+    const giveUpMs = performance.now() + FETCH_MS_MAX
+    for (;;)
+      try {
+        return await this.#readFrom(
+          [this.#dependencies.controllerOf(origin), origin, ...replicas],
+          jobId,
+          input,
+          signal,
+        )
+      } catch (thrown) {
+        const { errors } = thrown as AggregateError
+        const unreachable = errors.map((error) => asRoostError(error)).find(({ code }) => code === 'PEER_UNREACHABLE')
+        if (!unreachable || signal.aborted) throw errors.at(-1)
+        if (performance.now() > giveUpMs)
+          throw new RoostError('UNIT_FAILED', `no machine that is up has the job's input files: ${unreachable.message}`)
+        await pause(FETCH_AGAIN_MS, undefined, { signal }).catch(() => signal.throwIfAborted())
+      }
   }
 
+  /** Throws an `AggregateError` if no node gives the file. */
   #readFrom(
     nodes: readonly PeerId[],
     jobId: JobId,
@@ -87,9 +110,7 @@ export class InputReplication {
       if (node === self) return inputs.read(submittedIdOf(jobId), input)
       return (await controllers.ask(node, path, { signal })).body ?? new Blob([]).stream()
     })
-    return staggered(attempts, HEAD_START_MS, (unused) => void unused.cancel().catch(() => {})).catch(
-      ({ errors }: AggregateError) => Promise.reject(errors.at(-1)),
-    )
+    return staggered(attempts, HEAD_START_MS, (unused) => void unused.cancel().catch(() => {}))
   }
 }
 

@@ -120,7 +120,7 @@ async function start(
         replicasOf: () => replicas,
         mayGive: (peer) => replicas.includes(peer) && replicas.includes(self),
         routeSubmission: async () => ({ leader: IDS[0]!, isInterim: false }),
-        copyToReplicas: (_, copy) => copy(replicas),
+        copyToReplicas: (_, copy) => copy(replicas).then(() => []),
       }),
     })
   })

@@ -1,12 +1,13 @@
 import { createHash } from 'node:crypto'
 import { text } from 'node:stream/consumers'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { InputReplication } from '../../../../aem/service/staging/input-replication.ts'
 import { InputFiles } from '../../../../aem/data/store/index.ts'
 import { SECRETS_INPUT, type JobView } from '../../../../aem/protocol/index.ts'
 import { JobApi } from '../../../../aem/service/api/jobs.ts'
 import { DiskCipher } from '../../../../lib/common/index.ts'
 import { createRuntime, generateKey } from '../../../../node/keys/index.ts'
+import { RoostError } from '../../../../overlay/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 
 const REPLICAS = ['origin', 'second', 'third']
@@ -20,6 +21,8 @@ const job = {
   units: [{ node: 'worker' }],
 } as unknown as JobView
 
+const order = { jobId: job.id, controller: 'origin', holders: REPLICAS, inputs: [], secrets: input }
+
 /** Returns each node's replication. The nodes have real stores, and the test may change `states`. */
 function nodesWith(states: Record<string, 'asleep' | 'down' | 'up'>): (self: string) => InputReplication {
   const [root, cipher] = [temporaryDirectory(), new DiskCipher(createRuntime(generateKey()).crypto)]
@@ -28,7 +31,7 @@ function nodesWith(states: Record<string, 'asleep' | 'down' | 'up'>): (self: str
   return (self) => {
     const ask = async (node: string, path: string): Promise<Response> => {
       if (states[node] === 'asleep') await new Promise(() => {})
-      if (states[node] === 'down') throw new Error(`${node} is down`)
+      if (states[node] === 'down') throw new RoostError('PEER_UNREACHABLE', `${node} is down`)
       const inputs = storeOf(node)
       if (path === '/copies')
         return inputs.write(job.id, job.inputs, new Map([[input.name, bytes]])).then(() => new Response())
@@ -53,7 +56,6 @@ test('inputs do not wait for a sleeping replica, and are found after it takes ov
   const at = nodesWith(states)
   await at('origin').copy(form, REPLICAS)
   Object.assign(states, { third: 'up', origin: 'down' })
-  const order = { jobId: job.id, controller: 'origin', holders: REPLICAS, inputs: [], secrets: input }
   expect(await text(await at('worker').fetch(order as never, input.name, new AbortController().signal))).toBe('TOKEN=1')
   expect(await text(await at('third').read(job, job.inputs[0]!))).toBe('TOKEN=1')
   await expect(at('outsider').read(job, job.inputs[0]!)).rejects.toMatchObject({ code: 'DENIED' })
@@ -67,6 +69,48 @@ test('a replica that passes on inputs which it has missed keeps them too', async
   await at('third').copyAgain(job, {}, ['third'])
   Object.assign(states, { second: 'down' })
   expect(await text(await at('third').read(job, job.inputs[0]!))).toBe('TOKEN=1')
+})
+
+/** Starts a fetch of a file that only the origin has. The origin is down for the first round of requests. */
+async function fetchWithoutOrigin(signal = new AbortController().signal) {
+  let askOrigin = (): 'down' | 'up' => 'up'
+  const at = nodesWith({
+    get origin() {
+      return askOrigin()
+    },
+  })
+  await at('second').copy(form, ['second', 'origin'])
+  const asked = Promise.withResolvers<void>()
+  askOrigin = () => {
+    asked.resolve()
+    return 'down'
+  }
+  const fetching = at('worker').fetch(order as never, input.name, signal)
+  await asked.promise
+  return { fetching, restart: () => (askOrigin = () => 'up') }
+}
+
+test('a unit waits for the only machine that has its input', async () => {
+  const { fetching, restart } = await fetchWithoutOrigin()
+  restart()
+  expect(await text(await fetching)).toBe('TOKEN=1')
+})
+
+test('a unit stops waiting for its input when it is cancelled, or after five minutes', async () => {
+  const cancel = new AbortController()
+  const cancelled = await fetchWithoutOrigin(cancel.signal)
+  cancel.abort()
+  await expect(cancelled.fetching).rejects.toThrow()
+
+  const { fetching } = await fetchWithoutOrigin()
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 300_001)
+  onTestFinished(() => clock.mockRestore())
+  await expect(fetching).rejects.toThrow("no machine that is up has the job's input files: origin is down")
+})
+
+test('a unit does not wait for an input that every replica says it lacks', async () => {
+  const fetching = nodesWith({})('worker').fetch(order as never, input.name, new AbortController().signal)
+  await expect(fetching).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
 })
 
 test.each([2, 3, 4])('a copy to %i replicas fails as soon as half of them have', async (count) => {
