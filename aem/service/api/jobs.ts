@@ -233,8 +233,16 @@ export class JobApi {
     if (location.controller !== undefined) return this.#forward(action, location.id, statement, call)
     // The target may be in a cell that this controller has not heard from.
     if (action === 'migrate') await this.#dependencies.controllers.everyNode()
-    const view = await agent.perform(action, location.id, signed)
-    return { ...(isOwn(view) ? ownJob(view) : publicJob(view)), ...interruptionOf(view, this.#dependencies) }
+    try {
+      const view = await agent.perform(action, location.id, signed)
+      return { ...(isOwn(view) ? ownJob(view) : publicJob(view)), ...interruptionOf(view, this.#dependencies) }
+    } catch (thrown) {
+      // Control can pass on at any time, for example to the worker when a job starts. `CANCELLED` leaves the outcome open.
+      const { code } = asRoostError(thrown)
+      const mayRepeat = code === 'CONTROLLER_SUPERSEDED' || (code === 'CANCELLED' && JOB_ACTIONS[action].isIdempotent)
+      if (!mayRepeat || (await this.#resolver.resolve(location.id, call)).controller === undefined) throw thrown
+      return this.#forward(action, location.id, statement, call)
+    }
   }
 
   async #forward(action: JobAction, id: JobId, statement: Uint8Array, { signal }: ApiRequest): Promise<Job> {
