@@ -57,3 +57,22 @@ test("jobs on another member's machine are updated, and their start estimates fo
   await untilIs(queued, 'done')
   expect((await own.run('logs', queued)).stdout).toBe('300\n')
 })
+
+test('updates succeed while control of their job passes to its worker', async () => {
+  const [{ machine }] = (await gridOf(2, machines)) as [Member, Member]
+  const job = { run: 'sleep 900', where: 'Name == "n2"', limits: { time: '1h' } }
+  const { id } = await machine.ask('/v1/jobs', { job })
+  let hasMoved = false
+  const updates = (async () => {
+    let time = 4_000
+    do await machine.ask(`/v1/jobs/${id}/update`, { time: ++time })
+    while (!hasMoved && time < 4_900)
+    return time
+  })()
+  const moved = until('the worker controls it', async () =>
+    (await machine.run('events', id)).stdout.includes('taken-over'),
+  )
+  const [time] = await Promise.all([updates, moved.finally(() => (hasMoved = true))])
+  expect((await machine.json('show', id)).changes.timeMs).toBe(time * 1_000)
+  expect((await machine.run('cancel', id)).status).toBe(0)
+})
