@@ -35,7 +35,7 @@ export class MissedCopies {
     this.#absences = new Absences(dependencies.host)
   }
 
-  /** Records that `peers` lack the files of these jobs, which must be in the log already. */
+  /** Records that `peers` lack the files of these jobs. The copy skips any that have not reached the log. */
   add(origin: PeerId, peers: readonly PeerId[], jobIds: readonly JobId[]): void {
     for (const peer of peers) {
       const key = `${origin} ${peer}`

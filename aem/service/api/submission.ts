@@ -72,6 +72,7 @@ export async function submitJob(
     const error = asRoostError(thrown)
     // If the outcome is uncertain, the job may exist and need its files. The sweep at the next start removes orphans.
     if (error.certain && agent.view(jobId) === undefined) await inputs.remove(jobId)
+    else logGroups.copyLater(origin, leftOut, [jobId])
     throw error
   }
 }

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { readDescription, VerifiedSubmission } from '../../../../aem/protocol/index.ts'
+import { submitJob } from '../../../../aem/service/api/submission.ts'
 import { SubmitApi } from '../../../../aem/service/api/submit.ts'
 import { formOf } from '../../../../aem/service/http/submitted-form.ts'
 import { RoostError, type PeerId } from '../../../../overlay/index.ts'
@@ -73,6 +74,30 @@ test('a leader that is replaced while it stores the inputs lets the submitter tr
   const asking = { caller: { via: 'peer', peer: origin }, signal: new AbortController().signal }
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
 })
+
+test.each([
+  { certain: false, missed: [[origin, [other], [expect.any(String)]]] },
+  { certain: true, missed: [] },
+])(
+  'a standby that was left out is owed the files of a job that may be in the log (certain: $certain)',
+  async (outcome) => {
+    const description = readDescription({ run: 'true' })
+    const verified = { submission: { controller: origin, description, inputs: [{ name: 'in' }] } }
+    const form = { statement: {}, files: new Map([['in', new Uint8Array(1)]]) }
+    const error = new RoostError('GROUP_UNREACHABLE', 'no quorum', { certain: outcome.certain })
+    const [copyLater, remove] = [vi.fn(), vi.fn()]
+    const dependencies = {
+      agent: { submitted: async () => undefined, view: () => undefined, submit: () => Promise.reject(error) },
+      logGroups: { copyToReplicas: async () => [other], copyLater },
+      inputs: { write: async () => {}, remove },
+      policyOf: () => ({ require: () => {} }),
+      crypto: new ManualEnv(origin).crypto,
+    }
+    await expect(submitJob(form as never, verified as never, dependencies as never)).rejects.toBe(error)
+    expect(copyLater.mock.calls).toEqual(outcome.missed)
+    expect(remove).toHaveBeenCalledTimes(outcome.certain ? 1 : 0)
+  },
+)
 
 test('a singleton waits for the quorum, because its predecessor may be running', async () => {
   const routeSubmission = vi.fn().mockRejectedValue(new RoostError('GROUP_UNREACHABLE', 'no quorum', { certain: true }))
