@@ -25,6 +25,7 @@ import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
 import { OomKills, reopen, type Cgroup } from './cgroup/index.ts'
 import { legacyConfinement } from './confinement.ts'
+import { signalCommand } from './early-signals.ts'
 import { unitEnvironment } from './environment.ts'
 import { BuildError } from './environments/index.ts'
 import type { RunningUnit } from './exec/index.ts'
@@ -38,7 +39,7 @@ import { usedSince, type Reading } from './metering/index.ts'
 import { holdsMergedElements } from './results/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
 import { freezerOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
-import { isRunning, Remover, signalGroup, UptimeClock, type ProcessMark } from './system/index.ts'
+import { isRunning, Remover, UptimeClock, type ProcessMark } from './system/index.ts'
 import { UnitDirectory, JOURNAL_SUFFIX, RUNNER_NAME } from './unit-directory.ts'
 import { findProcesses, send } from './unit-processes.ts'
 import { UnitSetup, type SetupDependencies } from './unit-setup.ts'
@@ -300,7 +301,7 @@ export class LocalLauncher implements BackEnd {
       await unlessEnded(unit, endProcesses(unit.directory!, unit.cgroup))
     // An attached process may share its process group with unrelated processes.
     if (unit.order.attached) for (const { pid } of findProcesses(traceOf(unit.directory!))) send(pid, name)
-    else signalGroup(group, name)
+    else signalCommand(unit, group, signal)
     // A frozen process does not exit until it is thawed.
     if (signal === 'KILL') await this.resume(unitId)
   }

@@ -46,6 +46,7 @@ check(syscall($prctl, 47, 4, 0, 0, 0) == 0, "PR_CAP_AMBIENT_CLEAR_ALL");
 check(open(STDIN, "<", $in), $in) if $in;
 check(open(STDOUT, ">", $out), $out) if $out;
 check($err eq $out ? open(STDERR, ">&", STDOUT) : open(STDERR, ">", $err), $err) if $err;
+$SIG{$_} = "DEFAULT" for keys %SIG;
 # See ../shim/wrapper-failure.ts.
 if ($ENV{ROOST_REPORTS_SETUP}) {
   my $setup;
@@ -57,7 +58,6 @@ for (my $index = 0; defined $ENV{"ROOST_PASSED_$index"}; $index++) {
   $own{$name} = $value;
 }
 %ENV = %own;
-$SIG{$_} = "DEFAULT" for keys %SIG;
 exec { $command[0] } @command;
 my $status = $! == 2 ? 127 : 126;
 print STDERR "roost: $command[0]: $!\n";

@@ -104,7 +104,7 @@ export function commandOf({ run, wrapper, console = [], affinity = [], priority 
 }
 
 /** The ignorable signals that would kill a wrapper. */
-const IGNORED_SIGNALS = 'HUP INT QUIT ABRT USR1 USR2 PIPE ALRM TERM XCPU XFSZ VTALRM PROF'
+export const IGNORED_SIGNALS = 'HUP INT QUIT ABRT USR1 USR2 PIPE ALRM TERM XCPU XFSZ VTALRM PROF'
 
 /** The initial contents of `exit`, longer than any record. */
 export const EXIT_RECORD_BLANK = `${' '.repeat(63)}\n`

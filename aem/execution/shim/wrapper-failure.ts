@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 /**
@@ -33,8 +33,21 @@ export function readWrapperFailure(directory: string, code: number): string | un
   }
 }
 
+/** Returns whether a unit has a wrapper that has not reached the command. */
+export function isWrapperStarting(directory: string): boolean {
+  return readSetup(directory) === '0'
+}
+
 /** Returns whether a wrapped command's status above 128 is its own exit code. */
 export function hasExitedItself(directory: string): boolean {
-  const file = join(directory, 'setup')
-  return existsSync(file) && readFileSync(file, 'utf8') === '2'
+  return readSetup(directory) === '2'
+}
+
+function readSetup(directory: string): string | undefined {
+  try {
+    return readFileSync(join(directory, 'setup'), 'utf8')
+  } catch {
+    // The unit has no wrapper.
+    return undefined
+  }
 }

@@ -176,6 +176,19 @@ describe.each(isolators)('isolated by $name, a unit', ({ isolator }) => {
     expect(text(started, order.unitId)).toBe('ready\nuser\nheard\n')
   })
 
+  test.each(['TERM', 'USR1'])('receives a %s that was sent while its wrapper was setting up', async (signal) => {
+    const gate = join(temporaryDirectory(), 'gate')
+    const wait = ['/bin/sh', '-c', 'echo waiting; until [ -e "$0" ]; do sleep 0.02; done; exec "$@"', gate]
+    const slow: Isolator = { ...isolator, wrap: (view) => [...wait, ...isolator.wrap(view)] }
+    const started = startLauncher({ capabilities: { ...capabilities, isolator: slow } })
+    const order = isolated('sleep 5')
+    await started.launcher.start(order)
+    await until(() => text(started, order.unitId).includes('waiting'))
+    await started.launcher.signal(order.unitId, signal)
+    writeFileSync(gate, '')
+    expect(await started.exitOf(order.unitId)).toEqual({ kind: 'signalled', signal })
+  })
+
   test('receives TERM at its time limit', async () => {
     const started = startLauncher({ capabilities })
     const command = 'trap "echo heard; exit" TERM; echo ready; while :; do sleep 0.02; done'
