@@ -10,24 +10,14 @@ import {
   type JobView,
   type JobDescription,
 } from '../../protocol/index.ts'
-import { boundedJson, formOf, JOB_BYTES_MAX, readForm, type Submitted } from '../http/index.ts'
+import { boundedJson, formOf, JOB_BYTES_MAX, readForm, type Submitted, type SubmittedForm } from '../http/index.ts'
+import { indicatesLeaderChange, LEADER_RETRY_MS, LEADER_WAIT_MS_MAX } from '../peers/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { expiryWarning } from './expiry.ts'
 import { copyInputs, submitJob, type SubmitDependencies } from './submission.ts'
 
-/** How long to retry a submission while the leader of this node's job log changes. */
-const LEADER_WAIT_MS_MAX = 60_000
-const LEADER_RETRY_MS = 250
 /** Timeout for a forwarded submission. The leader has to write the job to several disks. */
 const LEADER_REQUEST_MS = 15_000
-/** Errors that indicate a replaced, dead or unresponsive leader. Retrying is safe because submission is idempotent. */
-const RETRYABLE_CODES: ReadonlySet<string> = new Set([
-  'CONTROLLER_SUPERSEDED',
-  'PEER_UNREACHABLE',
-  'CONNECTION_LOST',
-  'CALL_TIMEOUT',
-  'CANCELLED',
-])
 
 /** How many recent submissions are remembered as possibly being in the replicated log. */
 const OFFERED_COUNT_MAX = 1_000
@@ -51,7 +41,7 @@ export class SubmitApi {
 
   /** Accepts a job, or forwards it if another node currently controls this node's jobs. */
   async submit(request: Request, { caller, signal }: ApiRequest): Promise<Submitted> {
-    const { logGroups, self, controllers, check, crypto } = this.#dependencies
+    const { logGroups, self, check, crypto } = this.#dependencies
     const form = await readForm(request)
     // Verify before storing anything. The nonce is used up only when the job is accepted.
     const verified = VerifiedSubmission.verify(form.statement, check)
@@ -99,17 +89,30 @@ export class SubmitApi {
         if (leader === self) return submitted(await submitJob(form, verified, this.#dependencies))
         // The leader may have an older policy, or run a release that has none for jobs.
         this.#dependencies.policyOf({ owner: verified.owner, description: verified.submission.description }).require()
-        const init = { method: 'POST', body: formOf(form) }
-        const inTime = AbortSignal.any([signal, AbortSignal.timeout(LEADER_REQUEST_MS)])
-        const response = await controllers.ask(leader, '/jobs', { ...init, signal: inTime })
+        const response = await this.#forward(leader, form, description, signal)
         return submitted((await boundedJson(response, JOB_BYTES_MAX)) as Submitted)
       } catch (thrown) {
-        const { code, certain } = asRoostError(thrown)
-        if (certain && !wasOffered) this.#offered.delete(jobId)
-        const isRetryable = RETRYABLE_CODES.has(code) || (code === 'GROUP_UNREACHABLE' && !certain)
-        if (late.aborted || signal.aborted || !isRetryable) throw thrown
+        if (asRoostError(thrown).certain && !wasOffered) this.#offered.delete(jobId)
+        // Retrying is safe because submission is idempotent.
+        if (late.aborted || signal.aborted || !indicatesLeaderChange(thrown)) throw thrown
         await pause(LEADER_RETRY_MS, undefined, { signal })
       }
+    }
+  }
+
+  /** Sends a submission to the leader, and its folder if the leader took over after that was replicated. */
+  async #forward(leader: PeerId, form: SubmittedForm, job: JobDescription, signal: AbortSignal): Promise<Response> {
+    const { controllers, folders } = this.#dependencies
+    const ask = (): Promise<Response> => {
+      const inTime = AbortSignal.any([signal, AbortSignal.timeout(LEADER_REQUEST_MS)])
+      return controllers.ask(leader, '/jobs', { method: 'POST', body: formOf(form), signal: inTime })
+    }
+    try {
+      return await ask()
+    } catch (thrown) {
+      if (asRoostError(thrown).code !== 'RECORD_NOT_FOUND' || !job.stage.snapshot) throw thrown
+      await folders.keep(form.statement, [leader])
+      return ask()
     }
   }
 

@@ -19,7 +19,7 @@ import {
 } from '../../protocol/index.ts'
 import { folderNotStored, FolderStore, snapshotKey } from '../../data/store/index.ts'
 import { boundedJson, decodeStatement } from '../http/index.ts'
-import type { ControllerClient } from '../peers/index.ts'
+import { indicatesLeaderChange, LEADER_RETRY_MS, LEADER_WAIT_MS_MAX, type ControllerClient } from '../peers/index.ts'
 import { readChunkMessage, type ChunkMessage } from './chunk-message.ts'
 import { FolderFetcher } from './fetcher.ts'
 import { plannedJobOf, verifyPermit, type Permit } from './permit.ts'
@@ -298,10 +298,20 @@ export class FolderService implements FolderAccess {
     await this.#requireStored(permit)
     // Fail as the submission would if the replicas are too old for jobs with folders.
     logGroups().admit(readDescription({ run: 'true', stage: { here: true } }))
-    const { leader, isInterim } = await logGroups().routeSubmission({ mayBeInterim: true })
-    if (isInterim) return
-    await logGroups().copyToReplicas(host.self, (replicas) => this.#copy(permit, replicas))
-    if (leader !== host.self) await this.#replication.push(permit, leader)
+    for (let giveUpMs: number | undefined; ; await pause(LEADER_RETRY_MS)) {
+      const { leader, isInterim } = await logGroups().routeSubmission({ mayBeInterim: true })
+      if (isInterim) return
+      await logGroups().copyToReplicas(host.self, (replicas) => this.#copy(permit, replicas))
+      try {
+        if (leader !== host.self) await this.#replication.push(permit, leader)
+        return
+      } catch (thrown) {
+        // The time counts from the first failure, because a copy can take much longer.
+        giveUpMs ??= performance.now() + LEADER_WAIT_MS_MAX
+        if (!indicatesLeaderChange(thrown) || this.#stopping.signal.aborted || performance.now() > giveUpMs)
+          throw thrown
+      }
+    }
   }
 
   async #requireStored(permit: Permit): Promise<void> {

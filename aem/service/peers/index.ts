@@ -1,6 +1,7 @@
 export { ControllerClient } from './controller-client.ts'
 export { unreachedNode, type Coverage } from './coverage.ts'
 export { DirectoryPublisher } from './directory-publisher.ts'
+export { indicatesLeaderChange, LEADER_RETRY_MS, LEADER_WAIT_MS_MAX } from './leader-change.ts'
 export { fileAnswer, peerFile, rangeAnswer, type WantedPart } from './peer-file.ts'
 export { RemoteJobs } from './remote-jobs.ts'
 export { stepSender } from './step-sender.ts'

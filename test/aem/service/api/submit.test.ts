@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { folderNotStored } from '../../../../aem/data/store/index.ts'
 import { readDescription, VerifiedSubmission } from '../../../../aem/protocol/index.ts'
 import { submitJob } from '../../../../aem/service/api/submission.ts'
 import { SubmitApi } from '../../../../aem/service/api/submit.ts'
@@ -46,6 +47,30 @@ test('a submission is retried across a leader change', async () => {
   expect(routeSubmission.mock.calls.map(([{ mayBeInterim }]) => mayBeInterim)).toEqual([true, true, false])
   answers.push(new RoostError('DENIED', 'not you'))
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'DENIED' })
+})
+
+test('a new leader that lacks the folder of a submission is given it', async () => {
+  const stage = { here: true, snapshot: { sha256: 'a'.repeat(64), bytes: 1, files: 1 } }
+  const holders = new Set([origin])
+  const jobs = new SubmitApi({
+    self: origin,
+    logGroups: {
+      admit: () => {},
+      view: () => undefined,
+      routeSubmission: async () => ({ leader: other }),
+      copiesOf: () => 3,
+    },
+    controllers: {
+      ask: async (node: PeerId) =>
+        holders.has(node) ? Response.json({ id: 'job' }) : Promise.reject(folderNotStored()),
+    },
+    folders: { keep: async (_: unknown, nodes: PeerId[]) => nodes.forEach((node) => holders.add(node)) },
+    check: () => ({ ...check(), body: { ...check().body, description: { run: 'true', stage } } }),
+    policyOf: () => ({ require: () => {} }),
+    crypto: new ManualEnv(origin).crypto,
+  } as never)
+  const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
+  expect(await jobs.submit(submission(), asking as never)).toMatchObject({ id: 'job' })
 })
 
 test('a former leader rejects a forwarded submission', async () => {

@@ -25,7 +25,7 @@ const SOON = { timeout: 20_000 }
 
 /** What is special about node 1. */
 interface Trait {
-  readonly fault?: 'dies' | 'lies' | 'sleeps' | 'is a release'
+  readonly fault?: 'dies' | 'lies' | 'sleeps' | 'is a release' | 'is a lost leader'
   /** The nodes that know that the policy forbids the job on it. */
   readonly deniedAt?: readonly number[]
   readonly sandboxBytesMax?: number
@@ -65,6 +65,7 @@ async function start(
     const [service, caller] = [services[to]!, { via: 'peer', peer: IDS[from]! } as const]
     const request = new Request('http://peer', init)
     if (from !== to) requests.push(`${to}${path}`)
+    if (faultAt(to) === 'is a lost leader') throw new RoostError('PEER_UNREACHABLE', 'cannot reach the leader')
     if (faultAt(to) === 'sleeps') {
       if (!init.signal!.aborted) await once(init.signal!, 'abort')
       throw new RoostError('CANCELLED', 'cancelled')
@@ -91,6 +92,7 @@ async function start(
   }))
   const candidates = trait.worker ? [infos[trait.worker]] : infos.slice(1)
   const nodes = { get: (id: string) => infos[IDS.indexOf(id)], find: async () => ({ candidates }) }
+  const leaders = trait.fault === 'is a lost leader' ? [IDS[1], IDS[1], IDS[2]] : []
   const services = IDS.map((self, at) => {
     const { sandboxBytesMax, lending } = at === 1 ? trait : {}
     const denialOn = (_: unknown, { id }: { id: string }) =>
@@ -119,7 +121,7 @@ async function start(
         isReadEverywhere: () => true,
         replicasOf: () => replicas,
         mayGive: (peer) => replicas.includes(peer) && replicas.includes(self),
-        routeSubmission: async () => ({ leader: IDS[0]!, isInterim: false }),
+        routeSubmission: async () => ({ leader: leaders.shift() ?? IDS[0]!, isInterim: false }),
         copyToReplicas: (_, copy) => copy(replicas).then(() => []),
       }),
     })
@@ -228,6 +230,12 @@ test.each<[string, Trait, number[]]>([
   await grid.send()
   await expect.poll(grid.holders, SOON).toEqual(holders)
   expect(grid.requests.includes('2/folders/offer')).toBe(holders.includes(2))
+})
+
+test('a folder is accepted when the leader of the log is lost and replaced', async () => {
+  const grid = await start(3, { fault: 'is a lost leader' }, { a: 'small' })
+  await grid.send()
+  expect(await grid.holders()).toEqual([0, 2])
 })
 
 test('workers fetch from each other', async () => {
