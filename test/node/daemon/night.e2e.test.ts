@@ -26,7 +26,7 @@ async function startEvening(availabilities: readonly string[]) {
   const [server, desktop] = [members[0].machine, members.at(-1).machine]
   const dir = await shareDirectory(...members)
   await server.json('vo', 'quota', 'set', '--default', '--cores', '64')
-  await desktop.json('fs', 'mk', 'lab')
+  expect(await desktop.json('fs', 'mk', 'lab')).toMatchObject({ isQuorumAuto: true })
   await desktop.json('fs', 'chmod', '777', 'lab:/')
   await desktop.json('fs', 'put', 'data.txt', 'lab:/evening')
   await desktop.json('space', 'create', 'notes', '--others', 'write')

@@ -40,7 +40,7 @@ describe.skipIf(whyNot !== undefined)('nodes behind NAT', () => {
     const tickets = await Promise.all([beta, home, hut].map(async () => (await alpha.json('invite')).ticket))
     const daemons = await Promise.all([beta, home, hut].map((here, index) => here.up('--join', tickets[index])))
     const reached = await check(alpha)
-    expect(reached.state).toBe('reachable')
+    expect(reached.state, JSON.stringify(reached)).toBe('reachable')
     // Expect IPv4 and IPv6, but no loopback or link-local addresses.
     expect(reached.addresses.map((address: string) => address.split('/').slice(1, 3).join(' '))).toEqual([
       expect.stringMatching(/^ip4 192\.0\.2\./),
