@@ -36,7 +36,7 @@ const RELINKING: ReadonlySet<CatalogCommand['type']> = new Set([
 export interface AllowanceDependencies {
   readonly host: Pick<DataHost, 'self' | 'runtime' | 'sleep'>
   readonly quotas: Quotas
-  readonly volume: Pick<Volume, 'name' | 'group' | 'info' | 'execute'>
+  readonly volume: Pick<Volume, 'name' | 'group' | 'query' | 'execute'>
   readonly catalog: Catalog
 }
 
@@ -197,8 +197,9 @@ export class Allowance {
     const { runtime } = host
     while (this.isCurrent && (this.#waiting.size > 0 || this.#summary(this.#heldBytes) !== this.#reported)) {
       try {
-        // A new leader knows the volume's size only after it has applied all earlier commands.
-        await (this.#serial === 0 && this.#exists ? volume.info() : undefined)
+        // A new leader knows the volume's size only after it has applied all earlier commands. The reply is not
+        // cached, because leadership often moves while the volume is being created.
+        await (this.#serial === 0 && this.#exists ? volume.query('volume', { type: 'volume' }) : undefined)
         if (catalog.rows.released.size > 0 && this.#accounts().length > 0)
           await volume.execute('tidied', { type: 'tidy', by: host.self, atMs: Math.floor(runtime.wallMs) })
         if (this.isCurrent) await this.#send()

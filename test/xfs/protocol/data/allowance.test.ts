@@ -41,7 +41,7 @@ class Lab {
     if (storageBytes !== undefined) await this.quotas.set({ group: 'lab' }, { storageBytes })
     for (const at of this.ids.keys())
       await this.sim.runTask(
-        () => this.daemon(at).volumes.make(`v${at}`, this.#member(at), { copiesCount: 1, quorumCount: 1 }),
+        () => this.daemon(at).volumes.make(`v${at}`, this.member(at), { copiesCount: 1, quorumCount: 1 }),
         60_000,
       )
     return this
@@ -52,7 +52,7 @@ class Lab {
   }
 
   session(at: number): VolumeSession {
-    return new VolumeSession(this.daemon(at).volumes.of(`v${at}`), this.#member(at), this.daemon(at))
+    return new VolumeSession(this.daemon(at).volumes.of(`v${at}`), this.member(at), this.daemon(at))
   }
 
   write(at: number, path: string, bytes: number): Promise<unknown> {
@@ -104,10 +104,10 @@ class Lab {
     )
   }
 
-  #member(at: number): Member {
+  member(at: number, volume = `v${at}`): Member {
     const { self, runtime } = this.daemon(at)
     const [body, when] = [
-      { volume: `v${at}`, node: self },
+      { volume, node: self },
       { atMs: Math.floor(runtime.wallMs), nonce: new Uint8Array(16) },
     ]
     const signature = runtime.crypto.sign(
@@ -254,4 +254,23 @@ test.each<[string, () => unknown]>([
 ])('detects the planted bug: %s', SLOW, async (_name, plant) => {
   plant()
   await expect(searchSeeds(simulate, { last: 20 })).rejects.toThrow('never oversold')
+})
+
+test('a machine that took over a catalog while its volume was being created knows the final policy', async () => {
+  const lab = await new Lab().start(3, 1_000_000)
+  const [creator, successor] = [lab.daemon(0), lab.daemon(1)]
+  const volume = creator.volumes.of('new')
+  const execute = volume.execute.bind(volume)
+  vi.spyOn(volume, 'execute').mockImplementation(async (type, command) => {
+    if (command.type === 'upgrade') {
+      await creator.groups.client('volume', 'new', (reply) => reply).handOver(successor.self, { timeoutMs: 5_000 })
+      await creator.sleep(2_000)
+    }
+    return execute(type, command)
+  })
+  const goal = { copiesCount: 3, quorumCount: 2 }
+  const policy = { ...goal, goal, isQuorumAuto: true, where: 'true' }
+  await lab.sim.runTask(() => creator.volumes.make('new', lab.member(0, 'new'), policy), 60_000)
+  expect(successor.volumes.of('new').group?.role).toBe('leader')
+  expect(await lab.sim.runTask(() => successor.volumes.of('new').known(), 60_000)).toMatchObject(policy)
 })
