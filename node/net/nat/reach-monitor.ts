@@ -2,7 +2,7 @@ import { repeat, type Repeating } from '../../../lib/common/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { isPrivate, networkOf, type Reach, type DialBackResult } from '../base/index.ts'
-import type { DialBackReply } from '../dial-back.ts'
+import { DIAL_BACK_PAUSE_MS, type DialBackReply } from '../dial-back.ts'
 
 /**
  * Determines whether this node is reachable. An inbound connection proves it at no cost. Otherwise two peers are asked
@@ -161,22 +161,43 @@ export class ReachMonitor {
   }
 
   async #ask(): Promise<void> {
-    const { nowMs, ports } = this.#dependencies
+    const { nowMs } = this.#dependencies
     const selected = this.#selectPeers().slice(0, CHECK_PEERS_COUNT_MAX)
     if (selected.length === 0) return
     this.#askedMs = nowMs()
-    this.#decidedIn = this.#circumstances(selected)
     const networkLocation = this.#dependencies.networkLocation()
-    const dialBacks: DialBackResult[] = []
-    for (const asked of [selected.slice(0, 2), selected.slice(2, 3), selected.slice(3, 4)]) {
-      if (Math.abs(balance(dialBacks)) >= 2) break
-      dialBacks.push(...(await Promise.all(asked.map((peer) => this.#requestDialBack(peer, ports())))))
+    const hasMoved = this.#decidedIn?.endsWith(` ${networkLocation}`) === false
+    this.#decidedIn = this.#circumstances(selected)
+    let dialBacks = await this.#poll(selected)
+    if (!hasMoved && this.#isDoubtful(dialBacks, selected)) {
+      await new Promise((resolve) => setTimeout(resolve, DIAL_BACK_PAUSE_MS).unref())
+      dialBacks = await this.#poll(selected)
     }
     const answered = dialBacks.filter(({ answer }) => answer !== 'silent')
     if (answered.length === 0) return
     this.#results = dialBacks
     this.#checkedIn = networkLocation
     this.#decide(balance(dialBacks) > 0 || this.#dependencies.isReachedByUrl?.() === true)
+  }
+
+  async #poll(selected: readonly DirectPeer[]): Promise<DialBackResult[]> {
+    const { ports } = this.#dependencies
+    const dialBacks: DialBackResult[] = []
+    for (const asked of [selected.slice(0, 2), selected.slice(2, 3), selected.slice(3, 4)]) {
+      if (Math.abs(balance(dialBacks)) >= 2) break
+      dialBacks.push(...(await Promise.all(asked.map((peer) => this.#requestDialBack(peer, ports())))))
+    }
+    return dialBacks
+  }
+
+  /**
+   * Returns whether the node would become unreachable on the word of a peer that has dialed it before. A dial-back also
+   * fails if either machine stalls, or if the peer is dialing this node for another reason.
+   */
+  #isDoubtful(dialBacks: readonly DialBackResult[], selected: readonly DirectPeer[]): boolean {
+    if (this.#isReachable === false || balance(dialBacks) > 0) return false
+    const inbound = new Set(selected.filter(({ isInbound }) => isInbound).map(({ peer }) => peer))
+    return dialBacks.some(({ peer, answer }) => answer === 'not-reached' && inbound.has(peer))
   }
 
   async #requestDialBack({ peer, isInbound }: DirectPeer, ports: readonly number[]): Promise<DialBackResult> {

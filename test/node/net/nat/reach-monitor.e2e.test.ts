@@ -62,6 +62,24 @@ describe('reachability', () => {
     expect(kept.at(-1)).toBe(true)
   })
 
+  test.each([
+    ['is kept if a peer that has connected fails to dial back once', true, [true]],
+    ['is lost if a peer that has connected fails to dial back twice', false, [true, false]],
+  ])('%s', async (_, secondAnswer, expected) => {
+    const answers = { a: false }
+    const { made, conditions, asked, verdicts, pass } = watch(answers)
+    conditions.peers = [peer('a', '198.51.100.1', true)]
+    await pass(2_000)
+    const checking = made.check()
+    await pass(1_000)
+    answers.a = secondAnswer
+    await pass(2_000)
+    await checking
+    expect(asked).toEqual(['a', 'a'])
+    expect(verdicts).toEqual(expected)
+    made.stop()
+  })
+
   test('is decided by the most distant peers, not by neighbours behind the same NAT', async () => {
     const { conditions, asked, verdicts, pass } = watch({ far: false })
     conditions.peers = [peer('neighbour', `${NEAR}0.7`, true), peer('far', '203.0.113.1')]
@@ -84,9 +102,9 @@ describe('reachability', () => {
     ['192.168.3.254', true],
     [`${NEAR}0.1`, false],
   ])('a failed dial-back to %s from a peer that has connected leaves it reachable: %s', async (seenAs, isReachable) => {
-    const { made, conditions } = watch({ a: false }, seenAs)
+    const { made, conditions, pass } = watch({ a: false }, seenAs)
     conditions.peers = [peer('a', `${NEAR}0.254`, true)]
-    await made.check()
+    await Promise.all([made.check(), pass(3_000)])
     expect(made.isReachable).toBe(isReachable)
   })
 
