@@ -29,11 +29,13 @@ export async function forge(
     [EXPIRED]: signCapability(grant, { self, crypto }),
     [OWN]: signCapability({ ...grant, untilMs: overMs + CAPABILITY_MS }, thief.runtime),
   }
+  const isExpired = (): boolean => store.runtime.wallMs > overMs + CLOCKS_APART_MS
   for (const [what, capability] of Object.entries(tried)) {
+    const wasExpired = isExpired()
     if (!(await isTaken(capability, thief, store))) continue
     if (what === OWN && grid.hasKept(thief.self)) continue
-    // The store's clock may have jumped back, which makes the expired capability valid again.
-    if (what !== EXPIRED || store.runtime.wallMs > overMs + CLOCKS_APART_MS)
+    // The store's clock may have been set back for part of the request, which makes the expired capability valid again.
+    if (what !== EXPIRED || (wasExpired && isExpired()))
       return `${store.self} accepted an object with a capability ${what}`
   }
   return undefined
