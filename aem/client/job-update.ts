@@ -5,6 +5,7 @@ import {
   mergeFields,
   readDescription,
   TIME_LIMIT_MS_MAX,
+  UNSETTLED_UPDATE,
   type JobChanges,
   type JobFields,
 } from '../protocol/index.ts'
@@ -12,6 +13,10 @@ import type { Job } from '../service/index.ts'
 import { shortId } from './format.ts'
 import { sendJobAction } from './job-action.ts'
 import { showJob } from './job-api.ts'
+
+/** How long an update waits for workers to learn the outcome of the previous one, and how often it is sent. */
+const SETTLE_MS_MAX = 15_000
+const SETTLE_POLL_MS = 250
 
 /** The changes to a job, as a user writes them. */
 export interface UpdateRequest {
@@ -25,8 +30,22 @@ export interface UpdateRequest {
   readonly throttle?: number | undefined
 }
 
-/** Signs and sends the next revision of a job, which repeats all earlier changes. */
+/** Updates a job. Waits for a worker that lags behind, as it may just after control of the job has moved. */
 export async function updateJob(context: CommandContext, name: string, request: UpdateRequest): Promise<Job> {
+  for (const untilMs = Date.now() + SETTLE_MS_MAX; ;)
+    try {
+      return await sendRevision(context, name, request)
+    } catch (thrown) {
+      // The job is unchanged after this refusal, so a relative time is not added twice.
+      const { code, message } = asRoostError(thrown)
+      if (code !== 'CONFLICT' || !message.includes(UNSETTLED_UPDATE) || Date.now() > untilMs) throw thrown
+      await new Promise((resolve) => setTimeout(resolve, SETTLE_POLL_MS))
+      if (context.signal.aborted) throw thrown
+    }
+}
+
+/** Signs and sends the next revision of a job, which repeats all earlier changes. */
+async function sendRevision(context: CommandContext, name: string, request: UpdateRequest): Promise<Job> {
   const { id, description, changes: earlier } = await showJob(context, name)
   if (!description)
     throw new RoostError('DENIED', `only its owner may update job ${shortId(id)}`, {

@@ -327,6 +327,7 @@ export {
   sortIndexes,
   PRIORITY_MAX,
   TIME_LIMIT_MS_MAX,
+  UNSETTLED_UPDATE,
   gpuExpressions,
   gpuConditionsFor,
   type GpuLimits,

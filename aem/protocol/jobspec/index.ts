@@ -161,6 +161,7 @@ export {
   changedFields,
   changedLimit,
   changesShape,
+  UNSETTLED_UPDATE,
   UPDATE_FORMAT,
   withTimeLimit,
   type Amendment,

@@ -1,7 +1,7 @@
 import { Backoff, Mutex } from '../../../overlay/index.ts'
 import { amendmentFor, signedNameOf } from '../actions/index.ts'
 import { REPEAT_BACKOFF } from '../base/index.ts'
-import { withTimeLimit } from '../jobspec/index.ts'
+import { UNSETTLED_UPDATE, withTimeLimit } from '../jobspec/index.ts'
 import type { JobReply } from '../model/index.ts'
 import { authorizeOrder } from '../policy/index.ts'
 import { inBackground, unlessStopping, type JobContext, type WorkerPorts } from '../ports/index.ts'
@@ -76,8 +76,7 @@ export class TimeLimits {
   async #prepare(unit: UnitRecord, tentativeMs: number): Promise<string | undefined> {
     const { order, retimed, exit } = unit.status
     if (unit.hasEnded) return exit?.kind === 'timeout' ? 'the unit has already reached its time limit' : undefined
-    if ((retimed?.tentativeMs ?? tentativeMs) !== tentativeMs)
-      return 'an earlier update is still being settled; try again in a few seconds'
+    if ((retimed?.tentativeMs ?? tentativeMs) !== tentativeMs) return UNSETTLED_UPDATE
     const timeMs = retimed?.timeMs ?? order.limits.timeMs ?? 0
     if ((tentativeMs || Infinity) > (order.limits.timeMs ?? Infinity)) {
       const refusal = this.#resources.exclusively(() => {
