@@ -210,6 +210,7 @@ export class ActionHandler {
         `${silent.map(this.#context.nameOf).join(', ')} did not acknowledge the signal`,
         {
           certain: false,
+          hint: 'the signal may still arrive; check the job with `roost why JOB` before you send it again',
         },
       )
     return this.#table.find(jobId)
@@ -327,12 +328,14 @@ export class ActionHandler {
 
   #requireRunning(owned: ControlledJob, jobId: JobId): readonly ControlledJob[] {
     const running = this.#table.targetsOf(owned, jobId).filter(({ view }) => isRunning(view))
-    if (running.length === 0)
-      throw new RoostError(
-        'CONFLICT',
-        `job ${jobId} is not running: it is ${(this.#table.view(jobId) ?? owned.view).state}`,
-      )
-    return running
+    if (running.length > 0) return running
+    const { state, array } = this.#table.view(jobId) ?? owned.view
+    // An array counts as running while its elements are still starting.
+    if (array && state === 'running')
+      throw new RoostError('CONFLICT', `no element of array ${jobId} is running at the moment`, {
+        hint: 'try again when one has started, or stop the array with `roost cancel JOB`',
+      })
+    throw new RoostError('CONFLICT', `job ${jobId} is not running: it is ${state}`)
   }
 }
 

@@ -16,10 +16,12 @@ import { boundedJson, JOB_BYTES_MAX, jobSchema, publicJob, type Job, type JobSum
 import type { ControllerClient, EventPage } from './controller-client.ts'
 import { remoteEvents, type RemoteEventsDependencies } from './remote-events.ts'
 
-/** Errors that indicate a replaced or unreachable controller. The requests retried after them are idempotent. */
+/** Errors of a node that does not control the job, and so did nothing. */
+const REFUSED_CODES: ReadonlySet<string> = new Set(['JOB_NOT_FOUND', 'CONTROLLER_SUPERSEDED'])
+
+/** Errors that indicate a replaced or unreachable controller. */
 const MOVED_CODES: ReadonlySet<string> = new Set([
-  'JOB_NOT_FOUND',
-  'CONTROLLER_SUPERSEDED',
+  ...REFUSED_CODES,
   'PEER_UNREACHABLE',
   'CONNECTION_LOST',
   'CALL_TIMEOUT',
@@ -133,9 +135,14 @@ export class RemoteJobs {
     try {
       return await ask((await controllers.resolve(submittedId)).controller)
     } catch (thrown) {
-      if (!MOVED_CODES.has(asRoostError(thrown).code)) throw thrown
+      const { code } = asRoostError(thrown)
+      if (!MOVED_CODES.has(code)) throw thrown
       controllers.forget(submittedId)
-      return ask((await controllers.resolve(submittedId)).controller)
+      return ask((await controllers.resolve(submittedId)).controller).catch((again: unknown) => {
+        // A controller that got the first request rejects the second as a replay, which says nothing of the outcome.
+        const isReplay = asRoostError(again).code === 'STATEMENT_STALE' && !REFUSED_CODES.has(code)
+        throw isReplay ? thrown : again
+      })
     }
   }
 }
