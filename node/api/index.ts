@@ -36,6 +36,7 @@ export {
   type GatewaySearch,
   type GatewayView,
   type GroupRequest,
+  type InvitersRequest,
   type HandoverReport,
   type HandoverRequest,
   type Invite,

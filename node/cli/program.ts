@@ -159,7 +159,7 @@ export function createProgram(session: Session): Command {
     .action(lazily(actions.join))
   program
     .command('invite')
-    .description('print a ticket that lets machines join')
+    .description('print a ticket that lets someone else join, or with --self a machine of yours')
     .addHelpText(
       'after',
       examples('invite --ttl 1h', 'invite --self', 'invite --uses 50 --role node --label Site=lyon'),
@@ -181,8 +181,11 @@ export function createProgram(session: Session): Command {
     .option('-F, --ssh-config <file>', "ssh's configuration file (default: your own)")
     .option('--package <file>', 'a roost tarball, one per architecture (default: this installation)', collect)
     .addOption(
-      new Option('--role <role>', '`member` also lets the accounts there submit jobs')
-        .choices(['node', 'member'])
+      new Option(
+        '--role <role>',
+        '`node` only lends, `member` adds the account there as a member, `self` logs it in as you (the default if you may not invite)',
+      )
+        .choices(['node', 'member', 'self'])
         .default('node'),
     )
     .option('--label <name=value>', 'a label for all the machines (repeatable)', collect)

@@ -1,6 +1,6 @@
 import type { SchemaJson } from '@cedar-policy/cedar-wasm/nodejs'
 import type { MemberProfile, Members, NodeInfo, Nodes } from '../../overlay/contract/index.ts'
-import { asRoostError, RoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError, type PolicyRequest } from '../../overlay/index.ts'
 import { withLabels } from '../measure/index.ts'
 import type { PolicyCase, PolicyExplanation, PolicyQuery, PolicyTestReport } from '../api/index.ts'
 import { resolveName } from '../vo/index.ts'
@@ -16,8 +16,8 @@ export interface ExplainerDependencies {
   readonly decisions: Pick<PolicyDecisions, 'profileOf' | 'askNode'>
   readonly members: Pick<Members, 'resolve'>
   readonly nodes: Pick<Nodes, 'list'>
-  /** Throws if a member may not use the grid at all. */
-  readonly requireAccess: (member: string) => void
+  /** Throws if the roster forbids a request, whatever the policy says. */
+  readonly requireAccess: (request: PolicyRequest) => void
 }
 
 /** A question that a user typed. `machine` is set if it is about a real node. */
@@ -43,7 +43,7 @@ export class PolicyExplainer {
     const explanation = explanationOf(ruleSet, sample)
     if (explanation.decision === 'deny' || draft !== undefined || sample.isHypothetical) return explanation
     try {
-      requireAccess(sample.request.member)
+      requireAccess(sample.request)
     } catch (thrown) {
       return { ...explanation, decision: 'deny', reason: asRoostError(thrown).message }
     }

@@ -1,4 +1,5 @@
 import type { Log, Nodes, WholeGrid } from '../../overlay/contract/index.ts'
+import { requireInviter } from '../../overlay/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import type { Network } from '../net/index.ts'
 import type { PolicySurface } from '../api/index.ts'
@@ -44,7 +45,10 @@ export async function startPolicies(
     decisions,
     members,
     nodes: { list: () => wholeGrid.known() },
-    requireAccess: (id) => vo.requireAccess(id),
+    requireAccess: ({ member, action }) => {
+      vo.requireAccess(member)
+      if (action === 'vo.invite') requireInviter(roster.view, member)
+    },
   })
   return {
     placement: decisions,

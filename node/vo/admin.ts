@@ -3,6 +3,7 @@ import {
   administer,
   currentIds,
   FOUNDER,
+  granteeOf,
   handoverOf,
   isSession,
   isMemberName,
@@ -13,6 +14,7 @@ import {
   RoostError,
 } from '../../overlay/index.ts'
 import type {
+  AccessList,
   Act,
   ActOf,
   Appointment,
@@ -152,6 +154,12 @@ export class VoAdmin {
       })
     for (const member of members) this.#requireNotRevoked(member)
     const settings = [...new Set(members)].map((member) => ({ type: 'group' as const, group, member }))
+    await this.#commit(settings.map((setting) => ({ ...setting, isIn, replaces: currentIds(this.#view, setting) })))
+  }
+
+  /** Gives or takes back the right to invite. */
+  async setInviters(entries: AccessList, isIn: boolean): Promise<void> {
+    const settings = entries.map((entry) => ({ type: 'inviter' as const, ...granteeOf(entry) }))
     await this.#commit(settings.map((setting) => ({ ...setting, isIn, replaces: currentIds(this.#view, setting) })))
   }
 

@@ -37,9 +37,9 @@ export async function foundRoster(
   },
 ): Promise<void> {
   const recovery = (await new CredentialFiles(data).createRecoveryKey()).id
-  const migration = isNew ? {} : { unlistedUntilMs: Math.floor(wallMs) + CERTIFICATE_MS }
+  const origin = isNew ? { isInvitingRestricted: true } : { unlistedUntilMs: Math.floor(wallMs) + CERTIFICATE_MS }
   roster.append(
-    { type: 'found', member: founder.id, name, node, ...(nodeName && { nodeName }), recovery, ...migration },
+    { type: 'found', member: founder.id, name, node, ...(nodeName && { nodeName }), recovery, ...origin },
     authority.signer,
     wallMs,
   )

@@ -8,6 +8,7 @@ import {
   sessionState,
   ticketState,
   type TicketContact,
+  requireInviter,
   RoostError,
   TICKET_MS_DEFAULT,
   TICKET_MS_MAX,
@@ -253,7 +254,7 @@ export class Vo {
       throw new RoostError('NOT_MEMBER', `${member} is not a member of the grid`)
   }
 
-  /** Issues a ticket that this node or its deputies redeem. Throws `DENIED` if its user may not invite, `USAGE` or `BUSY`. */
+  /** Issues a ticket that this node or its deputies redeem. Throws `DENIED` if the requester may not invite, `USAGE` or `BUSY`. */
   async issueTicket(of: TicketTerms): Promise<Invitation & { readonly statementId: string }> {
     const { uses = 1, role = 'member', labels = [], deputies = [], requester = this.trust.user ?? this.#signer.id } = of
     const { view } = this.roster
@@ -263,6 +264,7 @@ export class Vo {
       throw new RoostError('DENIED', 'this machine cannot issue tickets', {
         hint: "run `roost invite` on a member's machine",
       })
+    requireInviter(view, requester)
     if (!(Number.isInteger(uses) && uses >= 1 && uses <= TICKET_USES_MAX))
       throw new RoostError('USAGE', `a ticket must have 1 to ${TICKET_USES_MAX} uses`)
     const ttlMs = of.ttlMs ?? TICKET_MS_DEFAULT

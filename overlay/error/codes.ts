@@ -109,22 +109,22 @@ export const ERROR_CODES = {
   TICKET_USED: {
     exit: EXIT.denied,
     meaning: 'the ticket has already been used',
-    hint: 'get a new ticket with `roost invite` on a member machine',
+    hint: 'ask for a new ticket from `roost invite`',
   },
   TICKET_CANCELLED: {
     exit: EXIT.denied,
     meaning: 'the ticket was cancelled, or its issuer was removed',
-    hint: 'get a new ticket with `roost invite` on a member machine',
+    hint: 'ask for a new ticket from `roost invite`',
   },
   TICKET_EXPIRED: {
     exit: EXIT.denied,
     meaning: 'the ticket has expired',
-    hint: 'get a new ticket with `roost invite` on a member machine',
+    hint: 'ask for a new ticket from `roost invite`',
   },
   TICKET_UNKNOWN: {
     exit: EXIT.denied,
     meaning: 'the ticket was not issued by this grid',
-    hint: 'get a new ticket with `roost invite` on a member machine',
+    hint: 'ask for a new ticket from `roost invite`',
   },
   FINGERPRINT_MISMATCH: {
     exit: EXIT.denied,

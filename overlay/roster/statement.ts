@@ -73,6 +73,8 @@ const actShape = shape.union({
     recovery: shape.peerId,
     /** For a migrated grid, when the last certificate from before the roster expires. */
     unlistedUntilMs: shape.optional(time),
+    /** Whether only admins invite at first. If it is absent, everyone does. See `inviter`. */
+    isInvitingRestricted: shape.optional(shape.boolean),
   }),
   ticket: shape.record({
     ticket,
@@ -137,6 +139,13 @@ const actShape = shape.union({
   group: shape.record({
     group: matching(isVoName, 'a group name'),
     member: shape.peerId,
+    isIn: shape.boolean,
+    replaces: ids,
+  }),
+  /** Gives or takes back the right to invite, for a member or a group or, with neither, for everyone. */
+  inviter: shape.record({
+    member: shape.optional(shape.peerId),
+    group: shape.optional(matching(isVoName, 'a group name')),
     isIn: shape.boolean,
     replaces: ids,
   }),

@@ -3,7 +3,8 @@ import { RoostError } from '../error/index.ts'
 import { isProvenClaim } from './deputies.ts'
 import type { Roster } from './roster.ts'
 import { logOf, type ActOf, type RosterSigner } from './statement.ts'
-import type { RosterTicket } from './view.ts'
+import type { RosterTicket, RosterView } from './view.ts'
+import { grantsAccess, memberNames } from '../vo/index.ts'
 
 export type TicketState = 'open' | 'used' | 'expired' | 'cancelled'
 
@@ -11,6 +12,19 @@ export function ticketState({ isCancelled, admitted, uses, expiresAtMs }: Roster
   if (admitted.length >= uses) return 'used'
   if (isCancelled) return 'cancelled'
   return wallMs >= expiresAtMs ? 'expired' : 'open'
+}
+
+/** Throws `DENIED` unless a member may bring people, or machines that are not their own, into the grid. */
+export function requireInviter(view: RosterView, key: PeerId): void {
+  const member = view.memberOf(key)
+  const groups = [...view.groups].flatMap(([group, members]) => (members.includes(member) ? group : []))
+  if (view.roleOf(member) === 'admin' || grantsAccess(view.inviters, member, groups)) return
+  const names = memberNames([...view.members.values()])
+  const admins = [...new Set(view.admins.flatMap((admin) => admin.member ?? []))].map(names.short).join(' or ')
+  const name = names.short(member)
+  throw new RoostError('DENIED', `${name} may not invite others to this grid`, {
+    hint: `ask ${admins} for a ticket, or to run \`roost vo inviters add ${name}\`; members add their own machines with \`roost invite --self\``,
+  })
 }
 
 export interface Redeemer {
@@ -27,7 +41,8 @@ export interface Redeemer {
 /**
  * Admits a node with a ticket that this node issued or is a deputy for. A request without a `claim` must have shown the
  * secret. The count covers every admission that this node has learned of. The same node and user may repeat the
- * request, in case the reply was lost. Throws `TICKET_UNKNOWN`, `TICKET_USED`, `TICKET_CANCELLED` or `TICKET_EXPIRED`.
+ * request, in case the reply was lost. Throws `TICKET_UNKNOWN`, `TICKET_USED`, `TICKET_CANCELLED`, `TICKET_EXPIRED`,
+ * or `DENIED` if the member who asked for the ticket may no longer invite.
  */
 export function redeemTicket(
   roster: Roster,
@@ -56,10 +71,12 @@ export function redeemTicket(
       'TICKET_EXPIRED',
       `this ticket expired ${Math.ceil((wallMs - ticket.expiresAtMs) / 1000)} seconds ago by the inviter's clock`,
     )
-  if (!isRetry) redeemer.authorize?.(ticket)
+  if (isRetry) return ticket
+  requireInviter(roster.view, ticket.requester ?? ticket.issuer)
+  redeemer.authorize?.(ticket)
   // Other nodes verify the claim and the consent, which name the user even if the ticket admits none.
   const owner = user ? { user } : applicant ? { claimant: applicant.id } : {}
-  if (!isRetry) roster.append({ type: 'admit', ...admission, ...owner }, signer, wallMs)
+  roster.append({ type: 'admit', ...admission, ...owner }, signer, wallMs)
   return ticket
 }
 

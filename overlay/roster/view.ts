@@ -8,7 +8,7 @@ import { inLogOrder, type Logs } from './logs.ts'
 import { logOf, type Act, type ActOf, type RosterEntry } from './statement.ts'
 import { resolveHandovers, type Handover } from './handovers.ts'
 import { applyNodeLogs } from './node-log.ts'
-import type { NamedQueue } from '../vo/index.ts'
+import { accessEntryOf, EVERYONE, type AccessList, type NamedQueue } from '../vo/index.ts'
 
 export type MemberRole = 'admin' | 'member' | 'node'
 
@@ -45,7 +45,7 @@ export type KeyStanding = 'active' | 'revoked' | 'void' | 'unknown'
 
 type Stated<Type extends Act['type']> = ActOf<Type> & { readonly id: string }
 type Setting = Stated<
-  'handover' | 'rename' | 'role' | 'group' | 'policy' | 'quota' | 'ledger' | 'retire' | 'cordon' | 'queue'
+  'handover' | 'rename' | 'role' | 'group' | 'inviter' | 'policy' | 'quota' | 'ledger' | 'retire' | 'cordon' | 'queue'
 >
 
 /** The membership that follows from a set of statements. It does not depend on any clock. */
@@ -135,6 +135,15 @@ export class RosterView {
 
   get policy(): ActOf<'policy'> | undefined {
     return this.setting({ type: 'policy' }).find((act) => act.type === 'policy')
+  }
+
+  /** Those who may invite besides the admins. */
+  get inviters(): AccessList {
+    const isOpenAtFirst = !this.founding?.isInvitingRestricted && this.setting({ type: 'inviter' }).length === 0
+    const granted = [...this.#settings.values()].flatMap(([act]) =>
+      act?.type === 'inviter' && act.isIn ? accessEntryOf(act) : [],
+    )
+    return isOpenAtFirst ? [EVERYONE, ...granted] : granted
   }
 
   get quotas(): ActOf<'quota'>[] {
@@ -253,7 +262,7 @@ export class RosterView {
     return node.hasLeft ? 'void' : 'active'
   }
 
-  /** Accepts a member's id, or the key of one of their logins. */
+  /** Returns whether a member's id or login key can sign tickets. `requireInviter` says for whom it may do so. */
   mayInvite(key: PeerId): boolean {
     const member = this.memberOf(key)
     return this.members.has(member) && !this.removed.has(member)

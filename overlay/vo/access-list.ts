@@ -1,7 +1,7 @@
 import { shape, type Shape } from '../env/index.ts'
 import { nearest, RoostError } from '../error/index.ts'
 
-/** The allowed users of a queue or a reservation: member ids, and groups as `group:NAME`. */
+/** Those who may use something: member ids, groups as `group:NAME`, and `EVERYONE`. */
 export type AccessList = readonly string[]
 
 export const ACCESS_LIST_BOUNDS = { countMax: 100, charsMax: 128 }
@@ -11,10 +11,33 @@ export const accessListShape: Shape<AccessList> = shape.list(
 )
 
 const GROUP_PREFIX = 'group:'
+/** Stands for all members, present and future. */
+export const EVERYONE = 'everyone'
 
-/** Returns whether a list names a member or one of the member's groups. */
+/** A member or a group or, with neither, everyone. */
+export interface Grantee {
+  readonly member?: string
+  readonly group?: string
+}
+
+export function accessEntryOf({ member, group }: Grantee): string {
+  return member ?? (group === undefined ? EVERYONE : GROUP_PREFIX + group)
+}
+
+export function granteeOf(entry: string): Grantee {
+  if (entry === EVERYONE) return {}
+  return entry.startsWith(GROUP_PREFIX) ? { group: entry.slice(GROUP_PREFIX.length) } : { member: entry }
+}
+
+/** Returns the names in a list, as a user would type them. */
+export function accessNames(list: AccessList, nameOf: (member: string) => string): string[] {
+  return list.map((entry) => (granteeOf(entry).member === undefined ? entry : nameOf(entry)))
+}
+
+/** Returns whether a list names a member, one of the member's groups, or everyone. */
 export function grantsAccess(list: AccessList | undefined, member: string, groups: readonly string[] = []): boolean {
-  return list !== undefined && (list.includes(member) || groups.some((group) => list.includes(GROUP_PREFIX + group)))
+  const entries = [EVERYONE, member, ...groups.map((group) => GROUP_PREFIX + group)]
+  return list !== undefined && entries.some((entry) => list.includes(entry))
 }
 
 /**
@@ -29,6 +52,7 @@ export async function resolveAccessList(
   const resolve = async (name: string): Promise<string> => {
     const group = name.startsWith(GROUP_PREFIX) ? name.slice(GROUP_PREFIX.length) : name
     if (groups.includes(group)) return GROUP_PREFIX + group
+    if (name === EVERYONE) return EVERYONE
     try {
       return await memberIdOf(name)
     } catch (cause) {

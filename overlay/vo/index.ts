@@ -76,7 +76,17 @@ export { QUOTA_LIMITS_MAX, QUOTA_PERIODS, QUOTA_RESOURCES, quotaLimitsShape } fr
 export type { QuotaLimits, QuotaPeriod, QuotaResource } from './quota-limits.ts'
 export { MAIL_ADDRESS } from './mail-address.ts'
 export { Instance, InstanceRegistry, instanceWire } from './instances.ts'
-export { ACCESS_LIST_BOUNDS, accessListShape, grantsAccess, resolveAccessList, type AccessList } from './access-list.ts'
+export {
+  ACCESS_LIST_BOUNDS,
+  accessEntryOf,
+  accessListShape,
+  accessNames,
+  EVERYONE,
+  granteeOf,
+  grantsAccess,
+  resolveAccessList,
+  type AccessList,
+} from './access-list.ts'
 export {
   QUEUE_EXPRESSION_CHARS_MAX,
   queueSettingsShape,

@@ -99,6 +99,7 @@ export type { OpenTunnel, TunnelEvent } from './tunnel-lines.ts'
 export {
   voRoutes,
   type GroupRequest,
+  type InvitersRequest,
   type MembersReport,
   type PermissionsReport,
   type RenameRequest,

@@ -21,6 +21,9 @@ const membersSchema = z
     members: z.array(named.extend({ role, state, groups: strings, invitedBy: strings, heir: z.string().optional() })),
     nodes: z.array(named.extend({ state, owners: strings, invitedBy: strings, isClient: z.boolean().optional() })),
     admins: strings.openapi({ description: 'Member ids, most senior first.' }),
+    inviters: strings.openapi({
+      description: 'Who may invite besides the admins: member ids, `group:NAME` and `everyone`.',
+    }),
     hasBackup: z.boolean(),
     isDissolved: z.boolean(),
   })
@@ -42,6 +45,10 @@ const revokeSchema = z.object({
 const renameRequestSchema = z.object({ member: name, name })
 const roleRequestSchema = z.object({ member: name, role })
 const groupRequestSchema = z.object({ group: name, members: names, isIn: z.boolean() })
+const invitersRequestSchema = z.object({
+  names: names.openapi({ description: 'Members, groups or `everyone`.' }),
+  isIn: z.boolean(),
+})
 const ticketSchema = z
   .object({
     id: z.string(),
@@ -56,7 +63,7 @@ const ticketSchema = z
   })
   .openapi('VoTicket')
 const refusal = z.object({ code: z.string(), message: z.string(), hint: z.string() }).optional()
-const permissionsSchema = z.object({ member: refusal, admin: refusal })
+const permissionsSchema = z.object({ member: refusal, admin: refusal, invite: refusal })
 
 export type PermissionsReport = z.infer<typeof permissionsSchema>
 export type MembersReport = z.infer<typeof membersSchema>
@@ -65,6 +72,7 @@ export type RevokeReport = z.infer<typeof revokeSchema>
 export type RenameRequest = z.infer<typeof renameRequestSchema>
 export type RoleRequest = z.infer<typeof roleRequestSchema>
 export type GroupRequest = z.infer<typeof groupRequestSchema>
+export type InvitersRequest = z.infer<typeof invitersRequestSchema>
 export type TicketReport = z.infer<typeof ticketSchema>
 
 /** The operations behind the membership routes. They act as the daemon's user. */
@@ -79,6 +87,7 @@ export interface VoSurface {
   permissions(caller: Caller): PermissionsReport
   setRole(request: RoleRequest): Promise<Member & { warnings: string[] }>
   setGroup(request: GroupRequest): Promise<void>
+  setInviters(request: InvitersRequest): Promise<void>
   readonly handOver: HandOver
   tickets(): TicketReport[]
   /** Returns warnings. */
@@ -126,7 +135,7 @@ export const routes = {
     responses: json(revokeSchema, 'The outcome that the revocation would have'),
   }),
   permissions: route('GET /vo/permissions', {
-    summary: 'Check whether the caller can act as a member and as an admin through this daemon',
+    summary: 'Check whether the caller can act as a member, invite, and act as an admin through this daemon',
     access: { callers: LOCAL, scope: 'read' },
     responses: json(permissionsSchema, 'The reason for each role that the caller cannot use'),
   }),
@@ -142,6 +151,13 @@ export const routes = {
     access: { callers: ['owner'], role: 'admin' },
     audit: { action: 'vo.group', object: 'members', fields: ['group', 'isIn'] },
     request: body(groupRequestSchema),
+    responses: json(membersSchema, 'The new roster'),
+  }),
+  inviters: route('POST /vo/inviters', {
+    summary: 'Give or take back the right to invite',
+    access: { callers: ['owner'], role: 'admin' },
+    audit: { action: 'vo.inviter', object: 'names', fields: ['isIn'] },
+    request: body(invitersRequestSchema),
     responses: json(membersSchema, 'The new roster'),
   }),
   tickets: route('GET /vo/tickets', {
@@ -206,6 +222,10 @@ export function voRoutes(vo: VoSurface) {
     .openapi(routes.role, async (context) => context.json(await vo.setRole(context.req.valid('json')), 200))
     .openapi(routes.group, async (context) => {
       await vo.setGroup(context.req.valid('json'))
+      return context.json(vo.members(), 200)
+    })
+    .openapi(routes.inviters, async (context) => {
+      await vo.setInviters(context.req.valid('json'))
       return context.json(vo.members(), 200)
     })
     .openapi(routes.tickets, (context) => context.json({ tickets: vo.tickets() }, 200))

@@ -1,6 +1,13 @@
 import { hash } from 'node:crypto'
 import { resolve } from 'node:path'
-import { CERTIFICATE_MS, loadMemberNames, memberNames, parseTicket, RoostError } from '../../../overlay/index.ts'
+import {
+  accessNames,
+  CERTIFICATE_MS,
+  loadMemberNames,
+  memberNames,
+  parseTicket,
+  RoostError,
+} from '../../../overlay/index.ts'
 import type { Member } from '../../../overlay/contract/index.ts'
 import { timeText, unitDurationFlagMs } from '../../../lib/terminal/index.ts'
 import { createFileAtomic } from '../../data/index.ts'
@@ -91,6 +98,13 @@ export async function groups(session: Session): Promise<void> {
 export const addToGroup: Action = (session, args) => changeGroup(session, args, true)
 export const removeFromGroup: Action = (session, args) => changeGroup(session, args, false)
 
+export async function inviters(session: Session): Promise<void> {
+  printInviters(session, await get<MembersReport>(session, '/vo/members'))
+}
+
+export const addInviters: Action = (session, names) => changeInviters(session, names, true)
+export const removeInviters: Action = (session, names) => changeInviters(session, names, false)
+
 export async function tickets(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const all = (await get<{ tickets: TicketReport[] }>(session, '/vo/tickets')).tickets
   const shown = all.filter(({ state }) => flags['all'] || state === 'open')
@@ -155,6 +169,17 @@ export async function dissolve(session: Session, [grid]: readonly string[]): Pro
 
 async function changeGroup(session: Session, [group, ...names]: readonly string[], isIn: boolean): Promise<void> {
   printGroups(session, await send<MembersReport>(session, 'POST', '/vo/groups', { group, members: names, isIn }))
+}
+
+async function changeInviters(session: Session, names: readonly string[], isIn: boolean): Promise<void> {
+  printInviters(session, await send<MembersReport>(session, 'POST', '/vo/inviters', { names, isIn }))
+}
+
+function printInviters({ output }: Session, report: MembersReport): void {
+  output.document({ admins: report.admins, inviters: report.inviters })
+  output.line(
+    `may invite: ${['admins', ...accessNames(report.inviters, memberNames(report.members).short)].join(', ')}`,
+  )
 }
 
 function printGroups({ output }: Session, report: MembersReport): void {

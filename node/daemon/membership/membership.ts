@@ -1,4 +1,7 @@
 import {
+  accessNames,
+  granteeOf,
+  resolveAccessList,
   RoostError,
   ticketState,
   type Discovery,
@@ -9,6 +12,7 @@ import {
 import type { Caller, Member, VolumeOwners } from '../../../overlay/contract/index.ts'
 import type {
   GroupRequest,
+  InvitersRequest,
   MembersReport,
   PermissionsReport,
   RenameRequest,
@@ -79,6 +83,7 @@ export class DaemonMembership implements VoSurface {
         invitedBy: [...(view.nodes.get(id)?.invitedBy ?? [])],
       })),
       admins: [...new Set(view.admins.flatMap(({ member }) => member ?? []))],
+      inviters: [...view.inviters],
       hasBackup: view.hasBackup,
       isDissolved: view.isDissolved,
     }
@@ -160,6 +165,22 @@ export class DaemonMembership implements VoSurface {
       people.map(({ id }) => id),
       isIn,
     )
+    await this.#spread()
+  }
+
+  async setInviters({ names, isIn }: InvitersRequest): Promise<void> {
+    const { inviters, groups } = this.#view
+    // A group that has lost all its members keeps its right, which can still be taken back.
+    const known = [...groups.keys(), ...inviters.flatMap((entry) => granteeOf(entry).group ?? [])]
+    const entries = await resolveAccessList(names, known, (name) => this.member(name).id)
+    const unlisted = isIn ? [] : entries.filter((entry) => !inviters.includes(entry))
+    if (unlisted.length > 0) {
+      const list = accessNames(unlisted, (id) => this.#named(id).name).join(', ')
+      throw new RoostError('MEMBER_NOT_FOUND', `the list of inviters does not name ${list}`, {
+        hint: 'see it with `roost vo inviters`',
+      })
+    }
+    await this.#parts.vo.admin.setInviters(entries, isIn)
     await this.#spread()
   }
 

@@ -1,5 +1,5 @@
 import type { Caller } from '../../../overlay/contract/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
+import { requireInviter, RoostError } from '../../../overlay/index.ts'
 import type { PermissionsReport } from '../../api/index.ts'
 import { requireRole, type Vo } from '../../vo/index.ts'
 
@@ -8,6 +8,10 @@ export function permissionsOf(vo: Vo, caller: Caller): PermissionsReport {
   const member = caller.member ?? vo.member
   return {
     member: refusalOf(() => requireRole(vo.roster.view, member, 'member')),
+    invite: refusalOf(() => {
+      requireRole(vo.roster.view, member, 'member')
+      requireInviter(vo.roster.view, member?.id ?? '')
+    }),
     admin: refusalOf(() => {
       requireRole(vo.roster.view, member, 'admin')
       if (caller.via === 'guest')

@@ -59,6 +59,7 @@ let revokedTransfer: { invitation: Invitation; connection: TransferConnection }
 
 beforeAll(async () => {
   await admin.up()
+  await admin.json('vo', 'inviters', 'add', 'everyone')
   machine.env['ROOST_SHARED_DIR'] = machine.home
   machine.configure('plugins:\n  aem: { users: false, copies: 1 }\n')
   await machine.up('--join', (await admin.json('invite')).ticket)

@@ -22,6 +22,9 @@ const join = async (node: GridNode, by: GridNode): Promise<void> =>
 beforeAll(async () => {
   await n1.start(CURRENT, '--grid', 'lab')
   await join(n2, n1)
+  await expect(join(n3, n2)).rejects.toThrow('ask user-n1 for a ticket, or to run `roost vo inviters add user-n2`')
+  expect(await n1.text('vo inviters add everyone')).toBe('may invite: admins, everyone\n')
+  await expect.poll(async () => (await n2.ask('/vo/permissions')).invite).toBeUndefined()
   await join(n3, n2)
   for (const node of [n1, n2, n3])
     await until('all are alive', async () => (await node.ask('/status')).nodes.alive === 3)
@@ -33,6 +36,8 @@ afterAll(async () => {
 
 test('only admins administer, the last one stays, and doctor asks for a second one or a backup', async () => {
   await expect(n2.text('vo role user-n2 admin')).rejects.toThrow('ask user-n1')
+  await expect(n2.text('vo inviters rm everyone')).rejects.toThrow('ask user-n1')
+  await expect(n1.text('vo inviters rm user-n2')).rejects.toThrow('does not name user-n2')
   await expect(n2.text('vo policy clear')).rejects.toThrow('DENIED')
   await expect(n1.text('vo revoke user-n1')).rejects.toThrow('last admin')
   await expect(n1.text('vo revoke nobody')).rejects.toThrow('MEMBER_NOT_FOUND')

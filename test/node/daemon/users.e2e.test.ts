@@ -31,6 +31,7 @@ beforeAll(async () => {
   second = new Machine({ ROOST_NAME: 'n2' })
   nonMember = new Machine()
   await Promise.all([first.up(), nonMember.up()])
+  await first.json('vo', 'inviters', 'add', 'everyone')
   await second.up('--join', (await first.json('invite')).ticket)
   one = new DaemonClient(first)
   two = new DaemonClient(second)

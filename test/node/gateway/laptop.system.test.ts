@@ -83,6 +83,8 @@ describe.skipIf(NO_OWNERS)('a laptop in a grid with one other machine', () => {
   })
 
   test('invites someone, who joins while it is closed and then leaves the roster', async () => {
+    await alice.json('vo', 'inviters', 'add', 'bob')
+    await until('bob may invite', async () => (await bob.ask('/vo/permissions')).invite === undefined)
     const { ticket } = await bob.json('invite')
     await bob.kill(laptop)
     const carol = await grid.user('carol')

@@ -25,6 +25,7 @@ describe.skipIf(NO_OWNERS)('policies in a grid with different owners', () => {
   beforeAll(async () => {
     grid = new OwnersGrid()
     alice = await grid.add('alice')
+    await alice.json('vo', 'inviters', 'add', 'everyone')
     bob = await grid.add('bob')
     ticket = (await bob.json('invite')).ticket
     await alice.json('vo', 'group', 'add', 'students', 'bob')

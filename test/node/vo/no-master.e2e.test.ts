@@ -2,7 +2,17 @@ import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs
 import { expect, test } from 'vitest'
 import { signStatement } from '../../../node/keys/index.ts'
 import { CatchUp, createVo, joinWithTicket, loadVo, type Vo } from '../../../node/vo/index.ts'
-import { addressesOf, DAY_MS, grid, machine, overTheWire, requestTo, type Clock, type TestMachine } from './grid.ts'
+import {
+  addressesOf,
+  DAY_MS,
+  grid as newGrid,
+  machine,
+  overTheWire,
+  requestTo,
+  type Clock,
+  type TestGrid,
+  type TestMachine,
+} from './grid.ts'
 
 interface Node {
   at: TestMachine
@@ -11,6 +21,12 @@ interface Node {
 
 const coded = (code: string): unknown => expect.objectContaining({ code })
 const unreachable = (): Promise<never> => Promise.reject(new Error('the first machine is gone'))
+
+async function grid(): Promise<TestGrid> {
+  const created = await newGrid()
+  await created.vo.admin.setInviters(['everyone'], true)
+  return created
+}
 
 /** Runs one side of the admission handshake. */
 async function admit(host: Node, guest: Node): Promise<void> {
@@ -35,6 +51,28 @@ async function request({ at }: Node, { vo }: Node): Promise<string> {
   )
   return vo.trust.check(signed, 'job.submit', { fresh: true }).id
 }
+
+test('in a new grid, a member issues and redeems tickets only while an admin lets them invite', async () => {
+  const { clock, first, vo, joined } = await newGrid()
+  const [admin, bea] = [{ at: first, vo }, await joined()]
+  const change = async (done: Promise<void>): Promise<void> => done.then(() => admit(bea, admin))
+  const refusal = { code: 'DENIED', hint: expect.stringMatching(/^ask Ada .*`roost vo inviters add Bea`/) }
+  for (const role of ['member', 'node'] as const) await expect(invite(bea, clock, role)).rejects.toMatchObject(refusal)
+  const forBea = vo.issueTicket({ addresses: addressesOf(first), requester: bea.at.user.id })
+  await expect(forBea).rejects.toMatchObject(refusal)
+  await change(vo.admin.setPolicy({ edition: 1, text: '' }))
+  await expect(invite(bea, clock)).rejects.toMatchObject(refusal)
+
+  await vo.admin.setGroup('staff', [bea.at.user.id], true)
+  for (const entry of [bea.at.user.id, 'group:staff', 'everyone']) {
+    await change(vo.admin.setInviters([entry], true))
+    await invite(bea, clock)
+    const { ticket } = await bea.vo.issueTicket({ addresses: addressesOf(bea.at) })
+    await change(vo.admin.setInviters([entry], false))
+    const late = await machine(clock)
+    await expect(joinWithTicket(late, { ticket, request: requestTo(bea.vo, late) })).rejects.toMatchObject(refusal)
+  }
+})
 
 test('invitations, joins and renewals continue for a year without the first machine', async () => {
   const { clock, first, joined } = await grid()

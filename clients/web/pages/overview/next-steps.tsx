@@ -23,8 +23,8 @@ export function NextSteps({ machine }: { machine: MachineRow }): JSX.Element | n
     },
     {
       title: 'Add a machine',
-      text: 'Join with this ticket on the other machine. If that one is yours too, add --self.',
-      command: 'roost invite',
+      text: 'Join with this ticket on your other machine. To invite someone else, an admin leaves out --self.',
+      command: 'roost invite --self',
       link: href(['people'], { tab: 'tickets' }),
     },
     {

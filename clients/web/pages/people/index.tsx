@@ -29,7 +29,7 @@ export function Main(): JSX.Element {
   const permissions = useQuery<PermissionsReport>('/vo/permissions')
   const { nameOf } = useMemo(() => rosterOf(members.data), [members.data])
   const [isInviting, setInviting] = useState(false)
-  const refusal = refusalText(permissions.data?.member)
+  const refusal = refusalText(permissions.data?.invite)
   return (
     <Page
       title="People"

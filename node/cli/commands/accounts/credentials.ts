@@ -11,7 +11,7 @@ import {
 } from '../../../../overlay/index.ts'
 import { durationText } from '../../../../lib/terminal/index.ts'
 import { fetchStatus } from '../../../client/index.ts'
-import type { SessionsReport, Status } from '../../../api/index.ts'
+import type { Invite, SessionsReport, Status } from '../../../api/index.ts'
 import { loginTicketSigner, type CredentialSigner } from '../../../vo/index.ts'
 import type { Flags } from '../../action.ts'
 import { get } from '../../request.ts'
@@ -22,8 +22,21 @@ import { openSshKey } from './ssh-signer.ts'
 
 type AccountReport = SessionsReport & Pick<Status, 'grid'>
 
-/** `roost invite --self`: the secret is drawn here, so that no daemon can log in with it. */
+/** Implements `roost invite --self`. */
 export async function inviteSelf(session: Session, ttlMs: number): Promise<void> {
+  const { ticket, expiresAtMs, member } = await createLoginTicket(session, ttlMs)
+  session.output.document({ ticket, expiresAtMs })
+  session.output.line(ticket)
+  session.output.progress(
+    `anyone with this ticket can log in as ${member.name}, once, within ${durationText(ttlMs)}; on your other machine, run \`roost join TICKET\``,
+  )
+}
+
+/** Creates a ticket that logs in as the user, once. The secret is drawn here, so that no daemon can log in with it. */
+export async function createLoginTicket(
+  session: Session,
+  ttlMs: number,
+): Promise<Invite & Pick<AccountReport, 'member'>> {
   if (ttlMs < 1_000 || ttlMs > TICKET_MS_MAX)
     throw new RoostError('USAGE', "a ticket's lifetime must be between 1 second and 30 days")
   const account = await fetchAccount(session)
@@ -41,11 +54,7 @@ export async function inviteSelf(session: Session, ttlMs: number): Promise<void>
     name: 'ticket',
     ticket: { witness: witness.peer, expiresAtMs },
   })
-  session.output.document({ ticket, expiresAtMs })
-  session.output.line(ticket)
-  session.output.progress(
-    `anyone with this ticket can log in as ${member.name}, once, within ${durationText(ttlMs)}; on your other machine, run \`roost join TICKET\``,
-  )
+  return { ticket, expiresAtMs, member }
 }
 
 export async function sshKeys(session: Session): Promise<void> {

@@ -1,20 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { EXIT, Mutex, parseTicket, Semaphore } from '../../../../overlay/index.ts'
-import type { NodeReport, TicketReport } from '../../../api/index.ts'
-import { requestInvite } from '../../../client/index.ts'
+import type { Command } from 'commander'
+import { EXIT, Mutex, Semaphore } from '../../../../overlay/index.ts'
+import type { NodeReport } from '../../../api/index.ts'
 import type { Flags } from '../../action.ts'
 import { QuietExit } from '../../failure.ts'
-import { get, send } from '../../request.ts'
+import { get } from '../../request.ts'
 import type { Session } from '../../session.ts'
 import { readHosts, type Host } from './hosts.ts'
 import { RemoteHost, type StartedHost } from './remote-host.ts'
 import { switchVersion, UpgradeError } from './switch-version.ts'
 import { BUILD_HINT, loadTarballs, type Tarball } from './tarballs.ts'
+import { openTickets, type Tickets } from './tickets.ts'
 
 /** Stays below sshd's default limit of 10 logins in progress, which a jump host applies to all of them. */
 const PARALLEL_COUNT = 8
-/** The ticket is cancelled at the end, so this matters only if the command is interrupted. */
-const TICKET_MS = 6 * 3_600_000
 /** How long a machine has to show up in the grid. One that needs a relay or a proxy takes several dials. */
 const REJOIN_MS = 90_000
 const POLL_MS = 500
@@ -26,7 +25,7 @@ type Outcome =
 interface Deployment {
   readonly session: Session
   readonly tarballs: readonly Tarball[]
-  readonly ticket: string
+  readonly tickets: Tickets
   /** Daemons restart one at a time, so that their groups stay available. */
   readonly restarts: Mutex
   /** The host that a restart has taken out of the grid. No further daemon is restarted then. */
@@ -34,16 +33,21 @@ interface Deployment {
 }
 
 /** `roost deploy HOST...`: installs or upgrades roost over ssh, and joins each machine to this grid. */
-export async function deploy(session: Session, destinations: readonly string[], flags: Flags): Promise<void> {
+export async function deploy(
+  session: Session,
+  destinations: readonly string[],
+  flags: Flags,
+  program: Command,
+): Promise<void> {
   const { output, signal } = session
   const hosts = await readHosts(destinations, flags)
   // Fail before packing if there is no grid to join.
   await session.node()
   output.progress('preparing the package')
   const tarballs = await loadTarballs((flags['package'] ?? []) as readonly string[], session.host.entry)
-  const terms = { ttlMs: TICKET_MS, uses: hosts.length, role: String(flags['role']) }
-  const { ticket, expiresAtMs } = await requestInvite((await session.location()).userDir, session.fetch, terms)
-  const deployment = { session, tarballs, ticket, restarts: new Mutex() }
+  const isDefault = program.commands.find((one) => one.name() === 'deploy')?.getOptionValueSource('role') === 'default'
+  const tickets = await openTickets(session, hosts.length, isDefault ? undefined : String(flags['role']))
+  const deployment = { session, tarballs, tickets, restarts: new Mutex() }
   const semaphore = new Semaphore(PARALLEL_COUNT)
   const visit = async (host: Host): Promise<{ readonly host: string } & Outcome> => {
     const say = (text: string): void => output.progress(`${host.destination}: ${text}`)
@@ -63,7 +67,7 @@ export async function deploy(session: Session, destinations: readonly string[], 
   )
   if (reports.some((one) => one.result !== 'failed' && one.availability?.isStated === false))
     output.progress("to change a host's availability, deploy it again with --availability always or sometimes")
-  await cancelTicket(session, expiresAtMs)
+  await tickets.close()
   if (reports.every(({ result }) => result !== 'failed')) return
   output.progress('fix the hosts that failed, and repeat the command')
   throw new QuietExit(EXIT.failed)
@@ -75,20 +79,13 @@ function describeNode(outcome: Outcome): { readonly node: string; readonly avail
   return { node: name, availability: availability ? `${availability.kind} (${availability.reason})` : '' }
 }
 
-/** Closes the ticket if it has uses left. Its expiry, to the millisecond, identifies it. */
-async function cancelTicket(session: Session, expiresAtMs: number): Promise<void> {
-  const { tickets } = await get<{ tickets: TicketReport[] }>(session, '/vo/tickets')
-  const open = tickets.find((one) => one.state === 'open' && one.expiresAtMs === expiresAtMs)
-  if (open) await send(session, 'DELETE', `/vo/tickets/${open.id}`)
-}
-
 async function deployTo(
   remote: RemoteHost,
   { destination }: Host,
   deployment: Deployment,
   say: (text: string) => void,
 ): Promise<Outcome> {
-  const { session, tarballs, ticket, restarts } = deployment
+  const { session, tarballs, tickets, restarts } = deployment
   const state = await remote.inspect(tarballs)
   const tarball = tarballs.find((one) => one.platform === state.platform)
   const change = async (): Promise<Outcome> => {
@@ -97,11 +94,11 @@ async function deployTo(
       say('copying')
       await remote.install(tarball)
     }
-    const daemon = await remote.findDaemon(tarball, state, parseTicket(ticket).fingerprint)
+    const daemon = await remote.findDaemon(tarball, state, tickets.fingerprint)
     const start = async (): Promise<Omit<StartedHost, 'sequence'>> => {
       say('starting')
       if (daemon.isOutdated) await switchVersion(remote, daemon, say)
-      const { sequence, ...started } = await remote.join(daemon, ticket)
+      const { sequence, ...started } = await remote.join(daemon, await tickets.next(daemon.isJoined))
       await waitUntilSeen(session, started.id, sequence)
       return started
     }

@@ -39,6 +39,8 @@ export interface RemoteDaemon {
   /** The id of the version to deploy. */
   readonly version: string
   readonly isRunning: boolean
+  /** Whether the host is a node of this grid. One that has a certificate but no running daemon is taken to be. */
+  readonly isJoined: boolean
   /** Whether a node of this grid has to be restarted, because it last ran another version. */
   readonly isOutdated: boolean
   /** Whether the daemon is running, and reaches none of the other nodes. */
@@ -130,6 +132,7 @@ export class RemoteHost {
     return {
       version,
       isRunning: status !== undefined,
+      isJoined: status ? status.grid.fingerprint === fingerprint : Boolean(certificate),
       isOutdated:
         isOtherVersion && (status ? status.grid.fingerprint === fingerprint : Boolean(current && certificate)),
       isCutOff: status?.unreachedPeers !== undefined,
@@ -159,12 +162,14 @@ export class RemoteHost {
   }
 
   /** Joins the grid, or applies the host's settings again, and installs a service if it can. */
-  async join(daemon: RemoteDaemon, ticket: string): Promise<StartedHost> {
+  async join(daemon: RemoteDaemon, ticket: string | undefined): Promise<StartedHost> {
     const { labels, joinArgs } = this.#host
     const roost = `run ${programOf(daemon.version)}`
+    const start =
+      ticket === undefined ? `${roost} up --detach` : `export ROOST_TICKET=${shellWord(ticket)}; ${roost} join`
     const [json, serviceNotes = ''] = await this.#runSections(
       `${runnerFor(daemon)}
-      (export ROOST_TICKET=${shellWord(ticket)}; ${roost} join ${joinArgs.map(shellWord).join(' ')})
+      (${start} ${joinArgs.map(shellWord).join(' ')})
       ${labels.length > 0 ? `${roost} node label ${labels.map(shellWord).join(' ')} >/dev/null` : ''}
       ${adopt(daemon.version)}`,
       `notes=$(${roost} service install 2>&1 >/dev/null) && echo "$notes" || echo "${NO_SERVICE}$notes"`,

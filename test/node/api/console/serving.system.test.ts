@@ -162,6 +162,8 @@ describe.skipIf(isUnavailable)('what a grid serves to browsers and to Prometheus
     await guest.json('join', (await admin.ask('/invites', { ttlMs: 600_000 })).ticket, '--via', 'owner')
     const visitor = await Visitor.logIn(await linkOf(guest))
     expect(await visitor.ask('/console/session')).toMatchObject({ member: { name: 'guest' }, isOwner: false })
+    expect(await visitor.ask('/invites', { ttlMs: 60_000 })).toMatchObject(failure('DENIED'))
+    await owner.json('vo', 'inviters', 'add', 'guest')
     expect(await visitor.ask('/invites', { ttlMs: 60_000 })).toHaveProperty('ticket')
     expect(await visitor.ask(`/aem/jobs/${jobId}/cancel`, {})).toMatchObject(failure('DENIED'))
     expect(await visitor.ask(`/aem/jobs/${jobId}/description`)).toMatchObject(failure('DENIED'))
