@@ -29,6 +29,15 @@ export class MemberDirectory implements Members {
     return [...(this.#roster.view.nodes.get(node)?.owners ?? [])].filter((owner) => owner !== undefined)
   }
 
+  usesNode(member: string, node: PeerId): boolean {
+    const { view } = this.#roster
+    return (
+      this.ownersOf(node).includes(member) ||
+      view.keyHoldersOf(member).some(({ act, logout }) => act?.type === 'login' && act.node === node && !logout) ||
+      view.valid.values().some(({ act }) => act?.type === 'admit' && act.node === node && act.user?.id === member)
+    )
+  }
+
   sponsorOf(node: PeerId): string | undefined {
     const { owners = [], invitedBy = [] } = this.#roster.view.nodes.get(node) ?? {}
     return [...owners, ...invitedBy].find((member) => member !== undefined)

@@ -70,6 +70,8 @@ export interface Members {
   list(): readonly MemberProfile[]
   /** Returns the ids of a node's owners. A node-only machine has none. */
   ownersOf?(node: PeerId): readonly string[]
+  /** Returns whether a member uses a node's daemon, as its owner or as a guest. */
+  usesNode?(member: string, node: PeerId): boolean
   /** Returns the id of the member who answers for a node: its owner, or else its inviter. */
   sponsorOf(node: PeerId): string | undefined
   /** Returns the roster's current nodes, without clients, whether they are up or not. */

@@ -51,7 +51,10 @@ test('reads the tiers, the journal and the copies of a history', () => {
 test('reads and replaces published rows', () => {
   const store = new RowStore(databaseOf('published.sql'), () => START_MS)
   onTestFinished(() => store.close())
-  expect([...store.batches('runs')]).toMatchObject([{ member: 'member', atMs: START_MS, rows: [{ loss: 0.25 }] }])
+  expect([...store.batches('runs', 'other')]).toMatchObject([
+    { member: 'member', atMs: START_MS, rows: [{ loss: 0.25 }] },
+  ])
+  expect(store.columns('other')).toEqual([{ table: 'runs', member: 'member', column: 'loss' }])
   expect(store.publish('runs', { rows: [{ loss: 1 }], keepMs: 1, replace: true }, { member: 'member' })).toMatchObject({
     removedCount: 1,
   })
@@ -71,7 +74,7 @@ test('reopens the Prometheus endpoint', async () => {
 })
 
 test('leaves newer published rows alone', () => {
-  const path = databaseOf('published.sql', 2)
+  const path = databaseOf('published.sql', 3)
   const before = readFileSync(path, 'hex')
   expect(() => new RowStore(path, () => START_MS)).toThrow('later version')
   expect(readFileSync(path, 'hex')).toBe(before)

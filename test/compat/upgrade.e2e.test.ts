@@ -74,7 +74,8 @@ async function checkLaterFeatures(origin: GridNode, peer: GridNode): Promise<voi
   expect(await origin.runWith({ cwd: `${origin.home}/project` }, ...command)).toMatchObject({ status: 0 })
   expect(origin.read('project/output')).toBe(name)
   await origin.runAll(`space create of-${name} --others read`, `object put best 7 --space of-${name}`)
-  await origin.runAll(`sql publish of_${name} loss=0.25`, `alerts add of-${name} Cores<0`)
+  const shared = (await origin.text('sql publish --help')).includes('--shared') ? ' --shared' : ''
+  await origin.runAll(`sql publish of_${name} loss=0.25${shared}`, `alerts add of-${name} Cores<0`)
   await expect.poll(() => peer.text(`object get best --space of-${name}`)).toBe('7\n')
   await expect.poll(async () => (await peer.run('sql', `SELECT loss FROM of_${name}`)).stdout).toContain('0.25')
   await expect.poll(() => peer.text('alerts rules')).toContain(`of-${name}`)

@@ -1,12 +1,12 @@
-import type { Host, Table } from '../../../overlay/contract/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
+import type { Host, Table, TableSchema } from '../../../overlay/contract/index.ts'
+import { RoostError, type PeerId } from '../../../overlay/index.ts'
 import type { LocalHistory } from '../history/index.ts'
-import { PublishedTables } from './published/index.ts'
+import { CATALOG, PublishedTables } from './published/index.ts'
 import { ScanServer } from './scan/index.ts'
 import { applicationsTable, linksTable, metricsTable, nodesTable, nodeStatesTable } from './tables/index.ts'
 
 export interface LocalTables {
-  readonly builtIn: readonly Table[]
+  readonly builtIn: readonly TableSchema[]
   readonly published: PublishedTables
   readonly server: ScanServer
 }
@@ -29,13 +29,19 @@ export function openLocalTables(host: Host, history: LocalHistory, path: string)
     applicationsTable(host),
     linksTable(host),
     nodeStatesTable(host),
-    published.catalog,
   ]
-  const server = new ScanServer((name, from) => {
-    const table = builtIn.find((one) => one.name === name) ?? published.table(name)
+  /** Returns whose private rows a node may read. It speaks only for the members who use its daemon. */
+  const readerOf = (from: PeerId, member: string | undefined): string | undefined => {
+    if (from === host.self) return member ?? ''
+    if (!member || !published.hasPrivateRows(member)) return undefined
+    if (host.trust.members?.usesNode?.(member, from)) return member
+    throw new RoostError('DENIED', 'it does not know yet that you use this machine')
+  }
+  const server = new ScanServer((name, from, member) => {
+    const table = builtIn.find((one) => one.name === name) ?? published.table(name, readerOf(from, member))
     if (from !== host.self && (host.isClient || table?.isGridWide))
       throw new RoostError('DENIED', `it does not serve ${name} to other nodes`)
     return table
   })
-  return { builtIn, published, server }
+  return { builtIn: [...builtIn, CATALOG], published, server }
 }

@@ -1,5 +1,6 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, json, jsonBody, route } from '../../../lib/http/routes/index.ts'
+import type { Caller } from '../../../overlay/contract/index.ts'
 import { asRoostError, LOCAL } from '../../../overlay/index.ts'
 import { lineStream, streamed, type MonitorPart } from '../shared/index.ts'
 import type { Coordinator } from './coordinator/index.ts'
@@ -73,26 +74,43 @@ export interface SqlHandlers {
 
 export function sqlRoutes({ coordinator, published, stopping }: SqlHandlers): MonitorPart {
   const until = (signal: AbortSignal): AbortSignal => AbortSignal.any([signal, stopping])
+  const askedBy = <Query>({ member }: Caller, query: Query): Query & { member: string | undefined } => ({
+    ...query,
+    member: member?.id,
+  })
   // A followed query never finishes, so a shutdown must not wait for it.
   const draining = new AbortController()
   const app = createRouter()
   app.openapi(routes.query, async (context) =>
-    context.json(await (await coordinator()).query(context.req.valid('json'), until(context.req.raw.signal)), 200),
+    context.json(
+      await (
+        await coordinator()
+      ).query(askedBy(context.env.caller, context.req.valid('json')), until(context.req.raw.signal)),
+      200,
+    ),
   )
   app.openapi(routes.explain, async (context) =>
-    context.json(await (await coordinator()).explain(context.req.valid('json'), until(context.req.raw.signal)), 200),
+    context.json(
+      await (
+        await coordinator()
+      ).explain(askedBy(context.env.caller, context.req.valid('json')), until(context.req.raw.signal)),
+      200,
+    ),
   )
-  app.openapi(routes.follow, ({ req }) =>
+  app.openapi(routes.follow, ({ req, env }) =>
     lineStream(req.raw, async function* (signal) {
       try {
-        yield* (await coordinator()).follow(req.valid('json'), AbortSignal.any([signal, draining.signal, stopping]))
+        yield* (await coordinator()).follow(
+          askedBy(env.caller, req.valid('json')),
+          AbortSignal.any([signal, draining.signal, stopping]),
+        )
       } catch (error) {
         if (!draining.signal.aborted && !stopping.aborted) yield { error: asRoostError(error) }
       }
     }),
   )
   app.openapi(routes.tables, async (context) =>
-    context.json(await (await coordinator()).tables(until(context.req.raw.signal)), 200),
+    context.json(await (await coordinator()).tables(context.env.caller.member?.id, until(context.req.raw.signal)), 200),
   )
   app.openapi(routes.publish, async (context) => {
     const { req, env } = context

@@ -50,6 +50,7 @@ export const publicationSchema = z.strictObject({
     .max(365 * DAY_MS)
     .default(7 * DAY_MS),
   replace: z.boolean().default(false).describe("Removes the caller's earlier rows of this table at this node."),
+  shared: z.boolean().optional().describe('Lets every member query these rows. By default, only their publisher can.'),
 })
 
 export const changeSchema = z.object({ table: text, addedCount: z.int(), removedCount: z.int() })

@@ -46,8 +46,13 @@ const scan = shape.record({
 })
 
 const request = shape.union({
-  /** Starts a scan and returns page 0. `after` is the `position` of an earlier scan. */
-  open: shape.record({ id: shape.integer(), scan, after: shape.optional(shape.real) }),
+  /** Starts a scan and returns page 0. `after` is the `position` of an earlier scan, and `member` runs the query. */
+  open: shape.record({
+    id: shape.integer(),
+    scan,
+    after: shape.optional(shape.real),
+    member: shape.optional(shape.text(128)),
+  }),
   /** Returns the next page, or the previous one again. */
   next: shape.record({ id: shape.integer(), page: shape.integer(1) }),
 })

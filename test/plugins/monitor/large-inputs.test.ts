@@ -27,7 +27,7 @@ test('a large publication is read in small batches', () => {
   const store = new RowStore(':memory:', () => 0)
   const rows = Array.from({ length: 200 }, (_, n) => ({ n, text: 'x'.repeat(1_000) }))
   store.publish('runs', { rows, keepMs: 1_000, replace: false }, { member: 'a' })
-  const batches = [...store.batches('runs')]
+  const batches = [...store.batches('runs', 'a')]
   expect(batches).toHaveLength(4)
   expect(batches.flatMap((batch) => batch.rows)).toEqual(rows)
   expect(store.remove('runs', undefined).removedCount).toBe(200)

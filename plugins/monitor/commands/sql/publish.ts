@@ -8,6 +8,7 @@ const INPUT_BYTES_MAX = 8 * 2 ** 20
 export interface PublishOptions {
   readonly keep?: string
   readonly replace?: true
+  readonly shared?: true
 }
 
 type Row = Record<string, unknown>
@@ -16,17 +17,20 @@ export async function publishRows(
   { fetch, jobFetch = fetch, output }: CommandContext,
   table: string,
   values: readonly string[],
-  { keep, replace }: PublishOptions,
+  { keep, replace, shared }: PublishOptions,
 ): Promise<void> {
   const keepMs = keep === undefined ? undefined : durationFlagMs('--keep', keep, '1s', '365d')
   if (values.length === 0 && process.stdin.isTTY) throw badInput('no rows were given')
   const rows = values.every((value) => value === '-')
     ? parseRows(await readTextFile('-', INPUT_BYTES_MAX))
     : [rowOf(values)]
-  const change = await createSqlClient(jobFetch).publish(table, rows, { keepMs, replace })
+  const change = await createSqlClient(jobFetch).publish(table, rows, { keepMs, replace, shared })
   output.document(change)
   output.line(
     `published ${rowsText(change.addedCount)} to ${change.table}${replace ? `, replacing ${change.removedCount}` : ''}`,
+  )
+  output.progress(
+    shared ? 'every member can query these rows' : 'only you can query these rows; --shared lets every member',
   )
 }
 

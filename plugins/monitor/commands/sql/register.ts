@@ -38,10 +38,11 @@ export function registerSql(program: Command, context: CommandContext): void {
     .action(async (table: string | undefined) => (await import('./tables.ts')).listTables(context, table, sql.opts()))
   sql
     .command('publish')
-    .description('add rows to a table that every member can query')
+    .description('add rows to a table that you can query from any machine')
     .argument('<table>', 'table name; the first row creates it')
     .argument('[values...]', 'one row as COLUMN=VALUE; without it, reads JSON objects from stdin')
     .option('--keep <duration>', 'how long to keep the rows, at most 365d (default: 7d)')
+    .option('--shared', 'let every member query these rows')
     .option('--replace', 'remove your earlier rows of this table at this node')
     .addHelpText('after', examples('publish runs model=small loss=0.31', 'publish runs --keep 30d <rows.jsonl'))
     .action(async (table: string, values: string[], options: PublishOptions) =>

@@ -16,11 +16,15 @@ export interface SqlClient {
   /** Yields the result, and then every `everyMs` the new rows, if any. Leaving the loop ends the query. */
   follow(sql: string, options?: QueryOptions & { readonly everyMs?: number | undefined }): AsyncIterable<SqlResult>
   tables(): Promise<TableList>
-  /** Stores all rows at this node, or none. `replace` removes the caller's earlier rows there. */
+  /** Stores all rows at this node, or none. `replace` removes the caller's earlier rows there. Other members see only `shared` rows. */
   publish(
     table: string,
     rows: readonly object[],
-    options?: { readonly keepMs?: number | undefined; readonly replace?: boolean | undefined },
+    options?: {
+      readonly keepMs?: number | undefined
+      readonly replace?: boolean | undefined
+      readonly shared?: boolean | undefined
+    },
   ): Promise<TableChange>
   /** Removes the caller's rows from this node. With `all`, the machine's owner removes everyone's. */
   unpublish(table: string, options?: { readonly all?: boolean }): Promise<TableChange>

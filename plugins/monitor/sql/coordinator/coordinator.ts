@@ -26,6 +26,9 @@ export interface CoordinatorDependencies {
   readonly startEngine?: typeof startEngine
 }
 
+/** A query, and the id of the member whose private rows it may read. */
+type MemberQuery = SqlQuery & { readonly member?: string | undefined }
+
 /** Runs the queries of this daemon's users, within the limits on time and concurrency. */
 export class Coordinator {
   readonly #dependencies: CoordinatorDependencies
@@ -37,17 +40,17 @@ export class Coordinator {
     this.#dependencies = dependencies
   }
 
-  async query(query: SqlQuery, signal: AbortSignal): Promise<SqlResult> {
+  async query(query: MemberQuery, signal: AbortSignal): Promise<SqlResult> {
     return (await this.#run(query, signal)).result
   }
 
-  explain(query: SqlQuery, signal: AbortSignal): Promise<SqlExplanation> {
+  explain(query: MemberQuery, signal: AbortSignal): Promise<SqlExplanation> {
     return this.#withEngine(query, signal, explainQuery)
   }
 
-  tables(signal: AbortSignal): Promise<TableList> {
+  tables(member: string | undefined, signal: AbortSignal): Promise<TableList> {
     const { builtIn } = this.#dependencies
-    return this.#admit(TABLES_TIMEOUT_MS, signal, async (gathering) => ({
+    return this.#admit({ timeoutMs: TABLES_TIMEOUT_MS, member }, signal, async (gathering) => ({
       tables: [...builtIn, ...(await publishedTables(gathering, builtIn))].map(
         ({ name, description, columns }, index) => ({
           name,
@@ -65,7 +68,7 @@ export class Coordinator {
    * Otherwise it repeats the query, and yields the rows that the previous result lacked.
    */
   async *follow(
-    query: SqlQuery & { readonly everyMs: number },
+    query: MemberQuery & { readonly everyMs: number },
     signal: AbortSignal,
   ): AsyncGenerator<SqlResult, void, void> {
     if (this.#followersCount >= FOLLOWERS_COUNT_MAX)
@@ -94,7 +97,7 @@ export class Coordinator {
   }
 
   #run(
-    query: SqlQuery,
+    query: MemberQuery,
     signal: AbortSignal,
     after?: Outcome['positions'],
   ): Promise<{ result: SqlResult; positions: Outcome['positions'] }> {
@@ -112,13 +115,13 @@ export class Coordinator {
   }
 
   async #withEngine<Result>(
-    { sql, timeoutMs }: SqlQuery,
+    { sql, timeoutMs, member }: MemberQuery,
     cancel: AbortSignal,
     use: (sql: string, context: RunContext) => Promise<Result>,
   ): Promise<Result> {
     const { env, builtIn, startEngine: start = startEngine } = this.#dependencies
     const statement = requireOneQuery(sql)
-    return this.#admit(timeoutMs, cancel, async (gathering, signal) => {
+    return this.#admit({ timeoutMs, member }, cancel, async (gathering, signal) => {
       const engine = start(signal, timeoutMs)
       try {
         return await use(statement, { engine, gathering, builtIn, wallMs: env.wallMs })
@@ -130,7 +133,7 @@ export class Coordinator {
 
   /** Runs a task when it is its turn. The time limit includes the wait. */
   async #admit<Result>(
-    timeoutMs: number,
+    { timeoutMs, member }: Omit<MemberQuery, 'sql'>,
     cancel: AbortSignal,
     task: (gathering: Gathering, signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
@@ -152,7 +155,7 @@ export class Coordinator {
     if (cancel.aborted) onCancel()
     this.#admittedCount++
     const running = this.#permits.run(async () => {
-      const gathering = new Gathering(env, signal.aborted ? [] : await nodes(), { fanOut, signal, untilMs })
+      const gathering = new Gathering(env, signal.aborted ? [] : await nodes(), { fanOut, signal, untilMs, member })
       signal.throwIfAborted()
       return task(gathering, signal)
     })

@@ -30,22 +30,24 @@ export class Gathering {
   readonly #signal: AbortSignal
   readonly #untilMs: number
   readonly #fanOut: number | undefined
+  readonly #member: string | undefined
   readonly #failed = new Map<PeerId, UnreachedNode>()
   readonly #asked = new Set<PeerId>()
   readonly #partitions: (TablePartition & { readonly node: PeerId; readonly table: string })[] = []
 
-  /** A node that has not finished at `untilMs`, in `env.nowMs` time, counts as unreached. */
+  /** A node that has not finished at `untilMs`, in `env.nowMs` time, counts as unreached. `member` runs the query. */
   constructor(
     env: ScanEnv,
     nodes: readonly NodeInfo[],
-    limits: { signal: AbortSignal; untilMs: number; fanOut?: number | undefined },
+    options: { signal: AbortSignal; untilMs: number; fanOut?: number | undefined; member?: string | undefined },
   ) {
     this.#env = env
     // An ephemeral node that is off has kept nothing.
     this.#nodes = nodes.filter((node) => node.state === 'alive' || !isEphemeral(node))
-    this.#signal = limits.signal
-    this.#untilMs = limits.untilMs
-    this.#fanOut = limits.fanOut
+    this.#signal = options.signal
+    this.#untilMs = options.untilMs
+    this.#fanOut = options.fanOut
+    this.#member = options.member
   }
 
   get answeredCount(): number {
@@ -118,7 +120,13 @@ export class Gathering {
       if (timeoutMs <= 0) throw new RoostError('CALL_TIMEOUT', 'no time is left for the query')
       const request: ScanRequest =
         pages.length === 0
-          ? { type: 'open', id, scan, ...(after !== undefined && { after }) }
+          ? {
+              type: 'open',
+              id,
+              scan,
+              ...(after !== undefined && { after }),
+              ...(this.#member && { member: this.#member }),
+            }
           : { type: 'next', id, page: pages.length }
       const reply = await this.#env.call(node, request, { timeoutMs, signal: this.#signal })
       charge(reply.bytes.length)

@@ -21,18 +21,9 @@ export class PublishedTables {
     this.#dependencies = dependencies
   }
 
-  readonly catalog: Table = {
-    ...CATALOG,
-    rows: () =>
-      (this.#existing()?.columns() ?? []).map(({ table, column, member }) => ({
-        table_name: table,
-        column_name: column,
-        publisher: member ? this.#dependencies.memberName(member) : null,
-        ...this.#dependencies.node(),
-      })),
-  }
-
-  table(name: string): Table | undefined {
+  /** Returns a published table or their catalog as a member sees it: with their own rows, and those that are shared. */
+  table(name: string, reader: string | undefined): Table | undefined {
+    if (name === CATALOG.name) return this.#catalog(reader)
     const store = isTableName(name) ? this.#existing() : undefined
     const { node, memberName } = this.#dependencies
     return (
@@ -40,7 +31,7 @@ export class PublishedTables {
         ...publishedSchema(name, []),
         position: () => store.position(),
         *rows({ after, until }) {
-          for (const { member, job, atMs, rows } of store.batches(name, after, until)) {
+          for (const { member, job, atMs, rows } of store.batches(name, reader, after, until)) {
             const added = {
               published_at: Math.floor(atMs) / 1_000,
               job_id: job,
@@ -54,6 +45,10 @@ export class PublishedTables {
     )
   }
 
+  hasPrivateRows(member: string): boolean {
+    return this.#existing()?.hasPrivateRows(member) ?? false
+  }
+
   publish(table: string, publication: TablePublication, caller: Caller): TableChange {
     return this.#open().publish(table, publication, publisherOf(caller))
   }
@@ -65,7 +60,7 @@ export class PublishedTables {
     const change = this.#existing()?.remove(table, isForAll ? undefined : publisherOf(caller))
     if (change?.removedCount) return change
     throw new RoostError('RECORD_NOT_FOUND', `this node has no rows ${isForAll ? '' : 'of yours '}in table ${table}`, {
-      hint: 'the table published_columns shows who has published what at which node',
+      hint: 'the table published_columns shows what you have published at which node',
     })
   }
 
@@ -75,6 +70,19 @@ export class PublishedTables {
 
   close(): void {
     this.#store?.close()
+  }
+
+  #catalog(reader: string | undefined): Table {
+    return {
+      ...CATALOG,
+      rows: () =>
+        (this.#existing()?.columns(reader) ?? []).map(({ table, column, member }) => ({
+          table_name: table,
+          column_name: column,
+          publisher: member ? this.#dependencies.memberName(member) : null,
+          ...this.#dependencies.node(),
+        })),
+    }
   }
 
   #existing(): RowStore | undefined {

@@ -8,7 +8,7 @@ import { foldCase } from '../syntax/index.ts'
 import { NAME } from '../wire.ts'
 import { isColumnName, isTableName } from './schema.ts'
 
-const FORMAT = 1
+const FORMAT = 2
 const MIB = 2 ** 20
 /** Limits at one node. A publication that would exceed one is refused, so no row is dropped before its time. */
 export const STORE_LIMITS = {
@@ -40,7 +40,13 @@ const SCHEMA = `
     DELETE FROM columns WHERE member = old.member AND name = old.name
       AND NOT EXISTS (SELECT 1 FROM batches WHERE name = old.name AND member = old.member);
   END;
-  PRAGMA user_version = ${FORMAT};`
+  PRAGMA user_version = 1;`
+// Every member can read the rows of format 1. Other members see a column until `shared_until_ms`.
+const TO_FORMAT_2 = `
+  ALTER TABLE batches ADD COLUMN is_shared DEFAULT 1;
+  ALTER TABLE columns ADD COLUMN shared_until_ms;
+  UPDATE columns SET shared_until_ms = until_ms;
+  PRAGMA user_version = 2;`
 
 export interface Publisher {
   /** The member's id, or empty for the user of a node without a member. */
@@ -73,6 +79,7 @@ export class RowStore {
       if (format > FORMAT) throw new Error('a later version of roost wrote them')
       if (format === 0)
         this.#database.exec(`PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = WAL; BEGIN; ${SCHEMA} COMMIT`)
+      if (format < 2) this.#database.exec(`BEGIN; ${TO_FORMAT_2} COMMIT`)
       this.#database.exec(`PRAGMA journal_size_limit = ${4 * MIB}`)
     } catch (cause) {
       this.close()
@@ -84,7 +91,7 @@ export class RowStore {
   }
 
   /** Adds all rows or none. Throws `USAGE` for an invalid name or row, and `SQL_LIMIT`. */
-  publish(table: string, { rows, keepMs, replace }: TablePublication, publisher: Publisher): TableChange {
+  publish(table: string, { rows, keepMs, replace, shared }: TablePublication, publisher: Publisher): TableChange {
     const name = foldCase(table)
     if (!isTableName(name)) throw invalidName('table', table)
     const checked = rows.map((row, index) => this.#checkRow(row, index + 1))
@@ -94,7 +101,7 @@ export class RowStore {
       const removedCount = replace ? this.#delete(name, member, job?.unit ?? '') : 0
       for (const { text, count } of encodeBatches(checked))
         this.#database
-          .prepare('INSERT INTO batches VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?)')
+          .prepare('INSERT INTO batches VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)')
           .run(
             name,
             member,
@@ -105,13 +112,15 @@ export class RowStore {
             count,
             Buffer.byteLength(text) + OVERHEAD_BYTES,
             text,
+            shared ? 1 : 0,
           )
       const addColumn = this.#database.prepare(
-        'INSERT INTO columns VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET until_ms = max(until_ms, excluded.until_ms)',
+        `INSERT INTO columns VALUES (?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
+         SET until_ms = max(until_ms, excluded.until_ms), shared_until_ms = max(shared_until_ms, excluded.shared_until_ms)`,
       )
       const columns = [...new Set(checked.flatMap(Object.keys))]
       for (const column of columns.slice(0, this.#limits.columnsCount + 1))
-        addColumn.run(name, member, column, atMs + keepMs)
+        addColumn.run(name, member, column, atMs + keepMs, shared ? atMs + keepMs : 0)
       this.#requireWithinLimits(name, member)
       return { table: name, addedCount: rows.length, removedCount }
     })
@@ -132,10 +141,18 @@ export class RowStore {
     this.#change(() => {})
   }
 
-  columns(): { table: string; member: string; column: string }[] {
+  /** Returns the columns of the reader's own rows and of shared rows. */
+  columns(reader: string | undefined): { table: string; member: string; column: string }[] {
     return this.#database
-      .prepare('SELECT name AS "table", member, column_name AS "column" FROM columns WHERE until_ms > ? ORDER BY rowid')
-      .all(this.#wallMs()) as never
+      .prepare(
+        `SELECT name AS "table", member, column_name AS "column" FROM columns
+         WHERE iif(member = ?, until_ms, shared_until_ms) > ? ORDER BY rowid`,
+      )
+      .all(reader ?? null, this.#wallMs()) as never
+  }
+
+  hasPrivateRows(member: string): boolean {
+    return this.#number('SELECT 1 FROM batches WHERE member = ? AND NOT is_shared LIMIT 1', member) === 1
   }
 
   /** Returns the number of the last batch. Numbers are never reused. */
@@ -143,13 +160,14 @@ export class RowStore {
     return this.#number('SELECT max(seq) FROM sqlite_sequence')
   }
 
-  /** Yields a table's batches in order. No statement stays open while the caller pauses. */
-  *batches(name: string, after = 0, until = Infinity): Generator<Batch, void, void> {
+  /** Yields a table's shared batches and the reader's own, in order. No statement stays open while the caller pauses. */
+  *batches(name: string, reader: string | undefined, after = 0, until = Infinity): Generator<Batch, void, void> {
     const next = this.#database.prepare(
-      'SELECT id, member, job, at_ms AS atMs, rows FROM batches WHERE name = ? AND id > ? AND id <= ? AND until_ms > ? ORDER BY id LIMIT 1',
+      `SELECT id, member, job, at_ms AS atMs, rows FROM batches
+       WHERE name = ? AND (is_shared OR member = ?) AND id > ? AND id <= ? AND until_ms > ? ORDER BY id LIMIT 1`,
     )
     for (let id = after; ;) {
-      const batch = next.get(name, id, until, this.#wallMs()) as
+      const batch = next.get(name, reader ?? null, id, until, this.#wallMs()) as
         | (Omit<Batch, 'rows'> & { id: number; rows: string })
         | undefined
       if (!batch) return

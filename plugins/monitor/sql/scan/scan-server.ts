@@ -12,6 +12,9 @@ const IDLE_MS = 30_000
 /** How long a node works on a page. It then replies with what it has, and does nothing until it is asked again. */
 const PAGE_MS = 500
 
+/** Finds a table for a node's query. `member` is the unverified claim of who asks. */
+type FindTable = (name: string, from: PeerId, member: string | undefined) => Table | undefined
+
 interface Cursor {
   readonly peer: PeerId
   readonly pages: AsyncGenerator<ScanReply, void, void>
@@ -22,14 +25,14 @@ interface Cursor {
 
 /** Answers the scans that coordinators send to this node. */
 export class ScanServer {
-  readonly #tableOf: (name: string, from: PeerId) => Table | undefined
+  readonly #tableOf: FindTable
   /** The open scans, least recently used first. */
   readonly #cursors = new Map<string, Cursor>()
   /** Admits one batch per turn of the event loop, however many scans are open. */
   readonly #turns = new Mutex()
 
   /** A table that `tableOf` does not find has no rows at this node. */
-  constructor(tableOf: (name: string, from: PeerId) => Table | undefined) {
+  constructor(tableOf: FindTable) {
     this.#tableOf = tableOf
   }
 
@@ -71,9 +74,12 @@ export class ScanServer {
     cursor?.pages.return().catch(() => {})
   }
 
-  async *#pages(peer: PeerId, { scan, after }: ScanRequest & { type: 'open' }): AsyncGenerator<ScanReply, void, void> {
+  async *#pages(
+    peer: PeerId,
+    { scan, after, member }: ScanRequest & { type: 'open' },
+  ): AsyncGenerator<ScanReply, void, void> {
     await this.#turns.run(() => nextTurn())
-    const table = this.#tableOf(scan.table, peer)
+    const table = this.#tableOf(scan.table, peer, member)
     const position = table?.position?.()
     const partitions: TablePartition[] = []
     const report = ({ id, problem }: TablePartition): void => {

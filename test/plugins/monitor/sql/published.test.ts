@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { PublishedTables } from '../../../../plugins/monitor/sql/published/index.ts'
+import { CATALOG, PublishedTables } from '../../../../plugins/monitor/sql/published/index.ts'
 import { RowStore, STORE_LIMITS } from '../../../../plugins/monitor/sql/published/row-store.ts'
 import type { Caller } from '../../../../overlay/contract/index.ts'
 import { SqlGrid } from './sql-grid.ts'
@@ -24,8 +24,8 @@ function twoNodes() {
       }),
   )
   const grid = new SqlGrid(
-    nodes.map(({ catalog }) => [catalog]),
-    { published: (at, name) => nodes[at]!.table(name) },
+    nodes.map(() => [{ ...CATALOG, rows: () => [] }]),
+    { published: (at, name, member) => nodes[at]!.table(name, member) },
   )
   const publish = (at: number, caller: Caller, rows: Record<string, unknown>[], more = {}) =>
     nodes[at]!.publish('Runs', { ...KEPT, rows, ...more }, caller)
@@ -41,10 +41,25 @@ function twoNodes() {
 test('a table has the columns of all publishers, and records who they are', async () => {
   const { publish, rows } = twoNodes()
   publish(0, owner, [{ N: 1, tags: ['a'] }])
-  publish(1, job, [{ n: 'two', constructor: true }])
+  publish(1, job, [{ n: 'two', constructor: true }], { shared: true })
   expect(await rows('SELECT n, tags, constructor, publisher, job_id, node FROM runs')).toEqual([
     [1, '["a"]', null, 'OWNER', null, 'n0'],
     ['two', null, 1, 'GUEST', 'job', 'n1'],
+  ])
+})
+
+test('a member sees only their own rows and columns, and those that are shared', async () => {
+  const { grid, publish, rows } = twoNodes()
+  publish(1, job, [{ n: 1, secret: 1 }])
+  await expect(rows()).rejects.toThrow('no such table')
+  publish(0, owner, [{ n: 2 }])
+  publish(1, guest, [{ n: 3 }], { shared: true })
+  expect(await rows()).toEqual([[2], [3]])
+  expect(await rows('SELECT DISTINCT column_name FROM published_columns')).toEqual([['n']])
+  grid.member = 'guest'
+  expect(await rows('SELECT n, secret FROM runs')).toEqual([
+    [1, 1],
+    [3, null],
   ])
 })
 
@@ -60,8 +75,8 @@ test('rows expire, and the table with the last of them', async () => {
 
 test("only the machine's owner can remove the rows of others", async () => {
   const { first, publish, rows } = twoNodes()
-  for (const [n, caller] of [owner, guest, job].entries()) publish(0, caller, [{ n }])
-  publish(0, job, [{ n: 3 }], { replace: true })
+  for (const [n, caller] of [owner, guest, job].entries()) publish(0, caller, [{ n }], { shared: true })
+  publish(0, job, [{ n: 3 }], { replace: true, shared: true })
   expect(await rows()).toEqual([[0], [1], [3]])
   for (const caller of [guest, job]) expect(() => first.remove('runs', caller, { isForAll: true })).toThrow('only this')
   first.remove('runs', guest, { isForAll: false })
@@ -112,7 +127,7 @@ test('a publication over a limit is refused until older rows expire', () => {
   expect(() => publish('y', 'b')).toThrow('tables per member')
   expect(() => publish('y', 'a', 'm')).toThrow('columns per table')
   expect(() => publish('y', 'Jobs')).toThrow('is reserved')
-  expect([...store.batches('a')]).toHaveLength(3)
+  expect([...store.batches('a', 'x'), ...store.batches('a', 'y')]).toHaveLength(3)
   wallMs = 1_000
   expect(publish('x', 'b').addedCount).toBe(1)
 })
@@ -125,7 +140,7 @@ test('rows survive a restart, and a damaged file is reported', () => {
   before.publish('a', { ...KEPT, rows: [{ n: 1 }] }, { member: 'x' })
   before.close()
   const after = open()
-  expect([...after.batches('a')]).toMatchObject([{ rows: [{ n: 1 }] }])
+  expect([...after.batches('a', 'x')]).toMatchObject([{ rows: [{ n: 1 }] }])
   after.close()
   writeFileSync(join(dir, 'rows'), 'x'.repeat(4_096))
   expect(open).toThrow('cannot be opened')

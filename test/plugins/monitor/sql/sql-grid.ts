@@ -32,15 +32,20 @@ export class SqlGrid {
   readonly states = new Map<string, NodeState>()
   readonly requests: ScanRequest[] = []
   receivedBytes = 0
+  /** The member who runs the queries. */
+  member = 'owner'
   /** Delivers a request. Replace it to inject faults. */
   link = (_to: string, _request: ScanRequest, deliver: () => Promise<ScanReply>): Promise<ScanReply> => deliver()
 
   constructor(
     nodes: readonly (readonly Table[])[],
-    { published }: { published?: (node: number, name: string) => Table | undefined } = {},
+    { published }: { published?: (node: number, name: string, member?: string) => Table | undefined } = {},
   ) {
     this.servers = nodes.map(
-      (tables, at) => new ScanServer((name) => tables.find((table) => table.name === name) ?? published?.(at, name)),
+      (tables, at) =>
+        new ScanServer(
+          (name, _, member) => published?.(at, name, member) ?? tables.find((table) => table.name === name),
+        ),
     )
     const call = async (to: string, request: ScanRequest): Promise<ScanReply> => {
       this.requests.push(request)
@@ -68,12 +73,12 @@ export class SqlGrid {
   }
 
   query(sql: string, signal = never, timeoutMs = 600_000): Promise<SqlResult> {
-    return this.coordinator.query({ sql, timeoutMs }, signal)
+    return this.coordinator.query({ sql, timeoutMs, member: this.member }, signal)
   }
 
   /** Returns a function that gets the next result of a followed query. */
   follow(sql: string): () => Promise<SqlResult> {
-    const results = this.coordinator.follow({ sql, timeoutMs: 600_000, everyMs: 0 }, never)
+    const results = this.coordinator.follow({ sql, timeoutMs: 600_000, everyMs: 0, member: this.member }, never)
     return async () => (await results.next()).value as SqlResult
   }
 }

@@ -89,7 +89,7 @@ test('another member sees a job, its unit, its rows and its usage once each, but
   const { machine } = first
   const flag = join(machine.home, 'private-word')
   writeFileSync(flag, '')
-  const run = `${process.execPath} ${ENTRY} sql publish runs loss=0.5; while [ -e ${flag} ]; do sleep 0.2; done`
+  const run = `${process.execPath} ${ENTRY} sql publish runs --shared loss=0.5; while [ -e ${flag} ]; do sleep 0.2; done`
   writeFileSync(join(machine.home, 'job.yaml'), JSON.stringify({ name: 'fit', run, where: 'Name == "n1"' }))
   let id = ''
   await until('the job is accepted', async () =>
@@ -106,6 +106,26 @@ test('another member sees a job, its unit, its rows and its usage once each, but
   await expectRows('SELECT job_id, count(*), sum(cores), max(exit_code) FROM usage GROUP BY 1', [[id, 1, 1, 0]])
 })
 
+test("a member reads the rows of their job on another's machine, and its owner's query does not", async () => {
+  expect(
+    await first.machine.run(
+      'run',
+      '--where',
+      'Name == "n2"',
+      '--',
+      process.execPath,
+      ENTRY,
+      'sql',
+      'publish',
+      'fits',
+      'loss=0.5',
+    ),
+  ).toMatchObject({ status: 0 })
+  await second.machine.json('sql', 'publish', 'fits', 'loss=0.1')
+  expect(await first.machine.json('sql', 'SELECT loss, node FROM fits')).toMatchObject({ rows: [[0.5, 'n2']] })
+  await expectRows('SELECT loss FROM fits', [[0.1]])
+})
+
 test('lists volumes and applications once each', async () => {
   await first.machine.json('fs', 'mk', 'home', '--copies', '1')
   await first.machine.ask('/applications', { name: 'web', endpoints: ['http://127.0.0.1:1'] })
@@ -115,7 +135,7 @@ test('lists volumes and applications once each', async () => {
 
 test('follows the rows that a program publishes at another node', async () => {
   const { sql } = await connect(second.machine)
-  await sql.publish('steps', [{ step: 1 }])
+  await sql.publish('steps', [{ step: 1 }], { shared: true })
   let text = ''
   let interrupt = (): unknown => undefined
   const following = first.machine.runWith(
@@ -128,7 +148,7 @@ test('follows the rows that a program publishes at another node', async () => {
     ...['sql', '--follow', '--interval', '200ms', '--csv', 'SELECT step FROM steps'],
   )
   await until('the first row is printed', () => text.includes('1'))
-  await sql.publish('steps', [{ step: 1 }, { step: 2 }])
+  await sql.publish('steps', [{ step: 1 }, { step: 2 }], { shared: true })
   await until('the new rows are printed', () => text.includes('2'))
   interrupt()
   expect(await following).toMatchObject({ status: 130, stdout: 'step\r\n1\r\n1\r\n2\r\n' })
