@@ -34,7 +34,7 @@ export class MemberDirectory implements Members {
     return (
       this.ownersOf(node).includes(member) ||
       view.keyHoldersOf(member).some(({ act, logout }) => act?.type === 'login' && act.node === node && !logout) ||
-      view.valid.values().some(({ act }) => act?.type === 'admit' && act.node === node && act.user?.id === member)
+      [...view.valid].some(({ act }) => act?.type === 'admit' && act.node === node && act.user?.id === member)
     )
   }
 

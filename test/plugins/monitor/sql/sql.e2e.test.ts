@@ -107,20 +107,8 @@ test('another member sees a job, its unit, its rows and its usage once each, but
 })
 
 test("a member reads the rows of their job on another's machine, and its owner's query does not", async () => {
-  expect(
-    await first.machine.run(
-      'run',
-      '--where',
-      'Name == "n2"',
-      '--',
-      process.execPath,
-      ENTRY,
-      'sql',
-      'publish',
-      'fits',
-      'loss=0.5',
-    ),
-  ).toMatchObject({ status: 0 })
+  const publish = `curl -sSf --unix-socket "$ROOST_SOCKET" http://roost/monitor/tables/fits --json '{"rows":[{"loss":0.5}]}'`
+  expect(await first.machine.run('run', '--where', 'Name == "n2"', publish)).toMatchObject({ status: 0 })
   await second.machine.json('sql', 'publish', 'fits', 'loss=0.1')
   expect(await first.machine.json('sql', 'SELECT loss, node FROM fits')).toMatchObject({ rows: [[0.5, 'n2']] })
   await expectRows('SELECT loss FROM fits', [[0.1]])
