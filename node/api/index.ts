@@ -69,6 +69,7 @@ export {
   type PolicyCase,
   type PolicyExplanation,
   type PolicyQuery,
+  type PolicyOptions,
   type PolicyReport,
   type PolicySurface,
   type PolicyTestReport,

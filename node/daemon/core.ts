@@ -29,6 +29,7 @@ import type {
   NetConnection,
   NetLink,
   NodeReport,
+  PolicyOptions,
   PolicyReport,
   Status,
 } from '../api/index.ts'
@@ -286,8 +287,8 @@ export class DaemonCore implements Core {
     return this.#parts.policy.report()
   }
 
-  async setPolicy(text: string, ifEdition?: number): Promise<PolicyReport> {
-    const warnings = await this.#parts.policy.set(text, ifEdition)
+  async setPolicy(text: string, options?: PolicyOptions): Promise<PolicyReport> {
+    const warnings = await this.#parts.policy.set(text, options)
     const outdated = this.#parts.link.outdated().map((id) => this.#parts.discovery.get(id)?.name ?? id)
     if (text !== '' && outdated.length > 0 && this.#parts.policy.rules.ruleSet.rules.some(({ isLegacy }) => !isLegacy))
       warnings.push(`an older roost enforces only the rules about files; upgrade it on ${outdated.join(', ')}`)

@@ -1,3 +1,4 @@
+import type { PolicyOptions } from '../api/index.ts'
 import {
   PolicyGossip,
   signedPolicyShape,
@@ -21,7 +22,7 @@ import type { TicketTerms, Vo } from '../vo/index.ts'
 import { ActiveRules } from './active-rules.ts'
 import type { NodeProfile } from './entities.ts'
 import { legacyTextOf } from './legacy-text.ts'
-import { reviewPolicy, type ReviewedPolicy } from './review.ts'
+import { requireNoMistakes, reviewPolicy, type ReviewedPolicy } from './review.ts'
 import { gridSchemas, type PolicySchemas } from './schema.ts'
 
 export interface GridPolicyDependencies {
@@ -132,13 +133,14 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
    * Signs, saves and gossips a new policy, and returns warnings. No rule can forbid this. Throws `POLICY_INVALID`,
    * `DENIED` if this node's user is not an admin, or `CONFLICT` if `ifEdition` is not this node's current version.
    */
-  async set(text: string, ifEdition: number = this.#edition): Promise<string[]> {
+  async set(text: string, { ifEdition = this.#edition, force }: PolicyOptions = {}): Promise<string[]> {
     if (ifEdition !== this.#edition)
       throw new RoostError('CONFLICT', 'the policy has changed since you read it', {
         hint: 'merge your changes into the current policy, and try again',
         data: { edition: this.#edition },
       })
-    const { names = [], warnings = [] } = text === '' ? {} : this.review(text)
+    const { names = [], warnings = [], mistakes = [] } = text === '' ? {} : this.review(text)
+    if (!force) requireNoMistakes(mistakes)
     await this.#dependencies.vo.admin.setPolicy({ edition: this.#nextEdition(), text, names })
     return warnings
   }

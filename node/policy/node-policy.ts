@@ -8,7 +8,7 @@ import type { NodePolicyChange, NodePolicyReport } from '../api/index.ts'
 import { ActiveRules } from './active-rules.ts'
 import type { Question } from './entities.ts'
 import { AuthorizationProgram, type ProgramDependencies } from './program.ts'
-import { reviewPolicy, type ReviewedPolicy } from './review.ts'
+import { requireNoMistakes, reviewPolicy, type ReviewedPolicy } from './review.ts'
 import { NODE_ACTIONS, NODE_SCHEMA } from './schema.ts'
 
 /** The attribute of a node that has its own policy. Its value is the policy's version. */
@@ -73,9 +73,10 @@ export class NodePolicy {
   }
 
   /** Replaces the rules, the program or both. Throws `POLICY_INVALID` or `USAGE`, and then changes nothing. */
-  change({ text, program }: NodePolicyChange): Promise<NodePolicyReport> {
+  change({ text, program, force }: NodePolicyChange): Promise<NodePolicyReport> {
     return this.#mutex.run(async () => {
-      const { names = [], warnings = [] } = text ? this.#review(text) : {}
+      const { names = [], warnings = [], mistakes = [] } = text ? this.#review(text) : {}
+      if (!force) requireNoMistakes(mistakes)
       if (program) await requireExecutable(program)
       const stored = {
         ...this.#stored,

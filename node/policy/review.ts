@@ -8,6 +8,8 @@ export interface ReviewedPolicy {
   readonly ruleSet: RuleSet
   readonly names: readonly PinnedName[]
   readonly warnings: string[]
+  /** The warnings about rules that do not restrict what they appear to. */
+  readonly mistakes: readonly string[]
 }
 
 /**
@@ -22,8 +24,11 @@ export function reviewPolicy(
   const known = members.list()
   const names: PinnedName[] = []
   const warnings: string[] = []
-  const warn = (index: number, warning: string): number =>
-    warnings.push(`line ${locationOf(text, index).line}: ${warning}`)
+  const mistakes: string[] = []
+  const warn = (line: number, warning: string, { isMistake = true } = {}): void => {
+    warnings.push(`line ${line}: ${warning}`)
+    if (isMistake) mistakes.push(`line ${line}: ${warning}`)
+  }
   for (const [name, index] of entitiesIn(text, 'Member')) {
     try {
       const { id } = members.resolve(name)
@@ -36,19 +41,38 @@ export function reviewPolicy(
         name,
         known.map((member) => member.name),
       )
-      warn(index, `unknown member "${name}"${guess}; if someone joins under that name, set the policy again`)
+      warn(
+        locationOf(text, index).line,
+        `unknown member "${name}"${guess}; if someone joins under that name, set the policy again`,
+      )
     }
   }
   const groups = known.flatMap((member) => member.groups)
-  for (const [group, index] of entitiesIn(text, 'Group'))
-    if (!groups.includes(group))
-      warn(index, `unknown group "${group}"${guessText(group, groups)}; \`roost vo group add\` creates it`)
+  for (const [group, index] of entitiesIn(text, 'Group')) {
+    if (groups.includes(group)) continue
+    // A rule applies to a group as soon as it has members, so it may come first.
+    const guess = guessText(group, groups)
+    warn(locationOf(text, index).line, `unknown group "${group}"${guess}; \`roost vo group add\` creates it`, {
+      isMistake: guess !== '',
+    })
+  }
   const ruleSet = new RuleSet({ text, names }, level)
-  for (const line of ruleSet.validate(schemas)) warnings.push(`line ${line}: this rule can never match`)
-  for (const { isLegacy, actions, json, start } of ruleSet.rules)
+  for (const line of ruleSet.validate(schemas)) warn(line, 'this rule can never match')
+  for (const { isLegacy, actions, json, line } of ruleSet.rules)
     if (isLegacy && !actions && json.resource.op === 'All')
-      warn(start, 'this rule covers only files; to cover more, list its actions, such as Action::"job.submit"')
-  return { ruleSet, names, warnings }
+      warn(line, 'this rule covers only files; to cover more, list its actions, such as Action::"job.submit"', {
+        isMistake: !/"Var":"(resource|action)"/.test(JSON.stringify(json.conditions)),
+      })
+  return { ruleSet, names, warnings, mistakes }
+}
+
+/** Throws `POLICY_INVALID` if a reviewed policy has mistakes. */
+export function requireNoMistakes(mistakes: readonly string[]): void {
+  if (mistakes.length === 0) return
+  throw new RoostError('POLICY_INVALID', `the policy was not set: ${mistakes.join('. ')}`, {
+    hint: 'correct it, or add --force to set it as it is',
+    data: { mistakes: [...mistakes] },
+  })
 }
 
 /** Returns a spelling suggestion to append to a message, or the empty string. */

@@ -33,6 +33,7 @@ import {
   type NetConnection,
   type NetLink,
   type NodeReport,
+  type PolicyOptions,
   type PolicyReport,
   type Status,
 } from './core-schemas.ts'
@@ -69,7 +70,7 @@ export interface Core {
   /** Returns this node's copy of the grid policy. */
   policy(): PolicyReport
   /** Sets the grid policy. The daemon's user must be an admin. */
-  setPolicy(text: string, ifEdition?: number): Promise<PolicyReport>
+  setPolicy(text: string, options?: PolicyOptions): Promise<PolicyReport>
   doctor(): Promise<DoctorReply>
   /** Asks peers whether they can reach this node. */
   netCheck(): Promise<NetCheck>
@@ -312,8 +313,8 @@ export function coreRoutes(core: Core) {
     })
     .openapi(routes.policy, (context) => context.json(core.policy(), 200))
     .openapi(routes.setPolicy, async (context) => {
-      const { text, ifEdition } = context.req.valid('json')
-      return context.json(await core.setPolicy(text, ifEdition), 200)
+      const { text, ...options } = context.req.valid('json')
+      return context.json(await core.setPolicy(text, options), 200)
     })
     .openapi(routes.doctor, async (context) => {
       return context.json(await core.doctor(), 200)

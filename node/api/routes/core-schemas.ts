@@ -37,6 +37,7 @@ export const policyRequestSchema = z
       .min(0)
       .optional()
       .openapi({ description: "Fail with `CONFLICT` unless this is the `edition` of this node's copy." }),
+    force: z.boolean().optional().openapi({ description: 'Set rules that appear to be mistakes.' }),
   })
   .openapi('PolicyRequest')
 
@@ -343,6 +344,7 @@ export type NetCheck = z.infer<typeof netCheckSchema>
 export type Status = z.infer<typeof statusSchema>
 export type MaintenanceRequest = z.infer<typeof maintenanceRequestSchema>
 export type MaintenanceWindows = z.infer<typeof maintenanceSchema>
+export type PolicyOptions = Omit<z.infer<typeof policyRequestSchema>, 'text'>
 export type PolicyReport = z.infer<typeof policySchema>
 export type NodeReport = z.infer<typeof nodeSchema>
 export type FindRequest = z.infer<typeof findRequestSchema>

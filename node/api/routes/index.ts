@@ -39,6 +39,7 @@ export type {
   NetConnection,
   NetLink,
   NodeReport,
+  PolicyOptions,
   PolicyReport,
   Status,
 } from './core-schemas.ts'

@@ -50,8 +50,11 @@ const testReportSchema = z
   })
   .openapi('PolicyTest')
 const changeSchema = z
-  .strictObject({ text: text.optional(), program: word.optional() })
-  .openapi({ description: 'An omitted field stays as it is, and an empty one is removed.' })
+  .strictObject({ text: text.optional(), program: word.optional(), force: z.boolean().optional() })
+  .openapi({
+    description:
+      'An omitted field stays as it is, and an empty one is removed. `force` sets rules that appear to be mistakes.',
+  })
 const nodePolicySchema = z
   .object({ text: z.string(), program: z.string(), schema: z.string(), warnings: strings })
   .openapi('NodePolicy')

@@ -24,8 +24,11 @@ export async function showPolicy(session: Session, _args: readonly string[], fla
   printRules(session, flags['schema'] ? report.schema : report.text, 'the grid has no policy: nothing is forbidden')
 }
 
-export async function setPolicy(session: Session, [file]: readonly string[]): Promise<void> {
-  printReport(session, await withPolicy(file, (text) => send<PolicyReport>(session, 'PUT', '/vo/policy', { text })))
+export async function setPolicy(session: Session, [file]: readonly string[], { force }: Flags): Promise<void> {
+  printReport(
+    session,
+    await withPolicy(file, (text) => send<PolicyReport>(session, 'PUT', '/vo/policy', { text, force })),
+  )
   session.output.progress(`policy applied; ${SPREADS}`)
 }
 
@@ -99,7 +102,10 @@ export async function setNodePolicy(session: Session, [file]: readonly string[],
   const program = typeof flags['program'] === 'string' ? resolve(flags['program']) : undefined
   if (file === undefined && program === undefined)
     throw new RoostError('USAGE', 'give a file of rules, --program, or both')
-  printChange(session, await withPolicy(file, (text) => send(session, 'PUT', '/node/policy', { text, program })))
+  printChange(
+    session,
+    await withPolicy(file, (text) => send(session, 'PUT', '/node/policy', { text, program, force: flags['force'] })),
+  )
 }
 
 export async function clearNodePolicy(session: Session, _args: readonly string[], flags: Flags): Promise<void> {

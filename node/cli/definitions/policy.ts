@@ -5,6 +5,7 @@ import { loadPolicyActions } from '../commands/index.ts'
 type Lazily = (load: () => Promise<Action>) => (...given: unknown[]) => Promise<void>
 type Examples = (...commands: readonly string[]) => string
 
+const FORCE = 'set rules that appear to be mistakes, such as one about an unknown member'
 const FILE = 'a file of Cedar rules (`-` reads standard input)'
 
 function load(name: keyof Awaited<ReturnType<typeof loadPolicyActions>>): () => Promise<Action> {
@@ -28,6 +29,7 @@ export function addGridPolicyCommands(vo: Command, lazily: Lazily, examples: Exa
     .description('set the policy for all nodes (admins only)')
     .addHelpText('after', examples('vo policy set policy.cedar'))
     .argument('<file>', FILE)
+    .option('--force', FORCE)
     .action(lazily(load('setPolicy')))
   policy
     .command('clear')
@@ -79,6 +81,7 @@ export function addNodePolicyCommands(node: Command, lazily: Lazily, examples: E
     .addHelpText('after', examples('node policy set mine.cedar', 'node policy set --program ./authorize'))
     .argument('[file]', FILE)
     .option('--program <path>', 'a program that reads each request as JSON, and exits with 0 to allow it')
+    .option('--force', FORCE)
     .action(lazily(load('setNodePolicy')))
   policy
     .command('clear')

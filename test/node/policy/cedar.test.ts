@@ -70,7 +70,9 @@ describe('compatibility with the first release', () => {
     const { grid, people } = policyFixture(text)
     const decisions = () => [grid.denial(policyRequest(BOB, 'fs.write', HOME)), grid.denial(jobRequest(BOB))]
     expect(decisions()).toEqual([expect.any(String), undefined])
-    expect(await grid.set(text)).toEqual([expect.stringContaining('line 1: this rule covers only files')])
+    expect(await grid.set(text, { force: true })).toEqual([
+      expect.stringContaining('line 1: this rule covers only files'),
+    ])
     expect(decisions()).toEqual([expect.any(String), undefined])
     expect(legacyTextOf(grid.rules.ruleSet, people)).toBe(text)
   })
@@ -106,7 +108,7 @@ test('a name keeps meaning the member who had it when the policy was set', async
   const { grid, people } = policyFixture()
   const text =
     '// Member::"x";\n@reason("a; b") forbid (principal, action, resource)\nunless { principal in [Member::"bob", Member::"evee"] || principal in Group::"student" };'
-  expect(await grid.set(text)).toEqual([
+  expect(await grid.set(text, { force: true })).toEqual([
     expect.stringContaining('line 3: unknown member "evee" (did you mean "eve"?)'),
     expect.stringContaining('line 3: unknown group "student" (did you mean "students"?)'),
   ])
@@ -118,9 +120,25 @@ test('a name keeps meaning the member who had it when the policy was set', async
   await expect(grid.set(text)).rejects.toMatchObject({ code: 'POLICY_INVALID', line: 3 })
 })
 
-test('a rule that can never match gets a warning', async () => {
-  const text = '\nforbid (principal, action, resource) when { principal == Group::"ml" };'
-  expect(await policyFixture().grid.set(text)).toEqual([expect.stringContaining('line 2: this rule can never match')])
+test.each([
+  ['forbid (principal, action, resource) when { principal == Group::"ml" };', 'this rule can never match'],
+  ['forbid (principal == Member::"bobb", action, resource is Job);', 'unknown member "bobb"'],
+  ['forbid (principal in Group::"student", action, resource);', 'unknown group "student"'],
+  ['forbid (principal, action, resource);', 'this rule covers only files'],
+])('%s is refused unless forced', async (rule, mistake) => {
+  const { grid } = policyFixture()
+  await expect(grid.set(`\n${rule}`)).rejects.toThrow(`line 2: ${mistake}`)
+  expect(grid.report().text).toBe('')
+  expect(await grid.set(rule, { force: true })).toContainEqual(expect.stringContaining(mistake))
+})
+
+test.each([
+  'forbid (principal in Group::"visitors", action, resource);',
+  'forbid (principal, action, resource) when { resource.copies < 2 };',
+])('%s can take effect, so it is set', async (rule) => {
+  const { grid } = policyFixture()
+  await grid.set(rule)
+  expect(grid.report().text).toBe(rule)
 })
 
 test('similar requests share a decision, which follows changes of group', async () => {

@@ -72,10 +72,10 @@ function PolicyForm({
     const { ruleCount, warnings } = await api.post<PolicyTestReport>('/vo/policy/test', { text })
     return { success: `The policy is valid: ${plural(ruleCount, 'rule')}.`, warnings }
   }
-  const save = async (): Promise<Outcome> => {
+  const save = async (force = false): Promise<Outcome> => {
     const isEmpty = text.trim() === ''
     if (isEmpty && !(await ask('Remove', 'all rules', 'The grid policy will no longer forbid anything.'))) return {}
-    const policy = await api.put<PolicyReport>('/vo/policy', { text: isEmpty ? '' : text, ifEdition: edition })
+    const policy = await api.put<PolicyReport>('/vo/policy', { text: isEmpty ? '' : text, ifEdition: edition, force })
     setSaved({ replaced: [polled.edition, edition], policy })
     setDraft(undefined)
     return { success: 'Policy saved. Other machines receive it within seconds.', warnings: policy.warnings }
@@ -108,6 +108,11 @@ function PolicyForm({
       >
         Save
       </Button>
+      {outcome.error?.data?.['mistakes'] !== undefined && (
+        <Button busy={isBusy} onClick={() => attempt(() => save(true))}>
+          Save anyway
+        </Button>
+      )}
     </>
   )
   return (
