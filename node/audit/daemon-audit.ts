@@ -5,7 +5,7 @@ import {
   AUDIT_ACTION,
   AuditLog,
   auditQueryShape,
-  isEphemeral,
+  mayStoreOn,
   isRefusal,
   parseSignedStatement,
   partsOfChain,
@@ -44,7 +44,7 @@ export interface AuditDependencies {
   readonly restoredAtMs?: number | undefined
   readonly isClient: boolean
   readonly network: ProtocolHost
-  readonly nodes: Pick<Nodes, 'list' | 'get' | 'watch' | 'hasSeveralCells'>
+  readonly nodes: Pick<Nodes, 'list' | 'get' | 'watch' | 'hasSeveralCells' | 'isNetworkBooted'>
   readonly grid: WholeGrid
   readonly vo: Vo
   readonly log: Log
@@ -75,7 +75,7 @@ export class DaemonAudit implements Audit, AuditSurface {
           .map((node) => ({
             id: node.id,
             isUp: node.state === 'alive' || node.state === 'suspect',
-            isEphemeral: isEphemeral(node),
+            mayStore: mayStoreOn(nodes, node),
           })),
       allNodes: () => this.#allNodes(),
       fanOut: parts.grid.fanOut,

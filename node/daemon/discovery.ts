@@ -92,6 +92,7 @@ async function startGossip({
       onAddress: (peer, addresses) => network.know(peer, addresses),
       store: (kept) => void stateStore.saveDiscovery(kept),
       isRemoved: (peer) => vo.roster.view.isGone(peer),
+      isNetworkBooted: (peer) => vo.roster.view.isNetworkBooted(peer),
       onEvent: (event) => {
         if (event.type === 'refused') network.penalize(event.peer, event)
         logEvent(log, event)

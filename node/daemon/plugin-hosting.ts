@@ -108,6 +108,7 @@ export async function leaseHost(
       list: () => nodes.list(),
       hasSeveralCells: () => nodes.hasSeveralCells?.() ?? false,
       get: (id) => nodes.get(id),
+      isNetworkBooted: (id) => nodes.isNetworkBooted?.(id) ?? false,
       find: (query, options) => nodes.find(query, options),
       watch: (listener) => track(nodes.watch(listener)),
       offer: (source, read) => track(nodes.offer(source, read)),

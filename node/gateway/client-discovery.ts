@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { asRoostError, DescriptorOwner, EXIT, isEphemeral, RoostError, shape } from '../../overlay/index.ts'
+import { asRoostError, DescriptorOwner, EXIT, mayStoreOn, RoostError, shape } from '../../overlay/index.ts'
 import type { Contact, Descriptor, Discovery, PeerId, Plain, Runtime } from '../../overlay/index.ts'
 import type { FindOptions, FindResult, NodeInfo, Query } from '../../overlay/contract/index.ts'
 import type { GatewaySearch, GatewayView } from '../api/index.ts'
@@ -31,6 +31,7 @@ export interface ClientDiscoveryDependencies {
   readonly store: (kept: Plain) => void
   /** Lists the roster's nodes, without clients. */
   readonly enrolled: () => readonly { readonly id: PeerId }[]
+  readonly isNetworkBooted?: (peer: PeerId) => boolean
   /** Ranks a node as a gateway. Lower is better. */
   readonly rankOf: (peer: PeerId) => number
 }
@@ -112,6 +113,10 @@ export class ClientDiscovery implements Discovery {
   get(id: PeerId): NodeInfo | undefined {
     if (id !== this.#parts.runtime.self) return this.#nodes.get(id)
     return { id, name: this.own().name, state: 'alive', sinceMs: 0, attributes: {}, addresses: [], sequence: 0 }
+  }
+
+  isNetworkBooted(id: PeerId): boolean {
+    return this.#parts.isNetworkBooted?.(id) === true
   }
 
   async find(query: Query, { timeoutMs, signal, among, except, onCandidate }: FindOptions): Promise<FindResult> {
@@ -202,7 +207,15 @@ export class ClientDiscovery implements Discovery {
     const { nowMs } = this.#parts.runtime
     const penaltyOf = (peer: PeerId): number =>
       Math.max(0, (this.#failedAtMs.get(peer) ?? -Infinity) + AVOID_MS - nowMs)
-    return this.#contacts.map(({ peer }) => peer).sort((one, other) => penaltyOf(one) - penaltyOf(other))
+    return this.#contacts
+      .map(({ peer }) => peer)
+      .filter((peer) => this.#mayBeGateway(peer))
+      .sort((one, other) => penaltyOf(one) - penaltyOf(other))
+  }
+
+  /** A gateway keeps the client's jobs, secrets and catalogs. */
+  #mayBeGateway(peer: PeerId): boolean {
+    return mayStoreOn(this, this.#nodes.get(peer) ?? { id: peer })
   }
 
   /** Keeps the best contacts, in order of preference. A hash spreads clients over equally good nodes. */
@@ -212,8 +225,7 @@ export class ClientDiscovery implements Discovery {
     const keyOf = (peer: PeerId): string =>
       `${Number(this.#nodes.get(peer)?.state !== 'alive')} ${rankOf(peer)} ${hash('sha256', runtime.self + peer)}`
     this.#contacts = [...unique.values()]
-      // A gateway keeps the client's jobs and catalogs.
-      .filter(({ peer }) => !isEphemeral(this.#nodes.get(peer)))
+      .filter(({ peer }) => this.#mayBeGateway(peer))
       .map((contact) => ({ contact, key: keyOf(contact.peer) }))
       .sort((one, other) => (one.key < other.key ? -1 : 1))
       .slice(0, CONTACTS_COUNT_MAX)

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { isEphemeral, LEDGER_REPLICA_ATTRIBUTE, QUOTAS_ATTRIBUTE, RoostError } from '../../overlay/index.ts'
+import { LEDGER_REPLICA_ATTRIBUTE, mayStoreOn, QUOTAS_ATTRIBUTE, RoostError } from '../../overlay/index.ts'
 import type { Candidate, Nodes, Quotas, Runtime } from '../../overlay/index.ts'
 import type { Vo } from '../vo/index.ts'
 
@@ -13,7 +13,7 @@ const POLL_MS = 100
 export interface QuotaAdminDependencies {
   readonly vo: Pick<Vo, 'roster' | 'admin' | 'members'>
   readonly quotas: Quotas
-  readonly nodes: Pick<Nodes, 'get' | 'find'>
+  readonly nodes: Pick<Nodes, 'get' | 'find' | 'isNetworkBooted'>
   readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs'>
   readonly isClient: boolean
   sleep(delayMs: number): Promise<void>
@@ -31,9 +31,14 @@ export async function survey(
 export async function createFirstLedger(parts: QuotaAdminDependencies): Promise<void> {
   const { view } = parts.vo.roster
   const machines = new Set(
-    [...view.nodes.keys()].filter((id) => view.standingOf('node', id) === 'active' && !view.nodes.get(id)?.isClient),
+    [...view.nodes.values()]
+      .filter(
+        ({ id, isClient, isNetworkBooted }) =>
+          view.standingOf('node', id) === 'active' && !isClient && !isNetworkBooted,
+      )
+      .map(({ id }) => id),
   )
-  const answered = await survey(parts, { count: machines.size + SURVEY.count, timeoutMs: MAJORITY_MS })
+  const answered = await survey(parts, { count: view.nodes.size + SURVEY.count, timeoutMs: MAJORITY_MS })
   if (parts.quotas.rules.ledger) return
   if (answered.some(({ attributes }) => attributes[QUOTAS_ATTRIBUTE] === true))
     throw new RoostError('CONFLICT', 'another admin has just set a quota', { hint: 'try again in a moment' })
@@ -53,9 +58,9 @@ export async function createFirstLedger(parts: QuotaAdminDependencies): Promise<
 export async function createLedger(parts: QuotaAdminDependencies, answered: readonly Candidate[]): Promise<void> {
   const { vo, quotas, runtime, sleep } = parts
   // The first release announces no job format.
-  const hosts = answered.filter((node) => node.attributes['JobFormat'] && !isEphemeral(node))
+  const hosts = answered.filter((node) => node.attributes['JobFormat'] && mayStoreOn(parts.nodes, node))
   const creator =
-    answered.find(({ attributes }) => attributes[LEDGER_REPLICA_ATTRIBUTE])?.id ??
+    hosts.find(({ attributes }) => attributes[LEDGER_REPLICA_ATTRIBUTE])?.id ??
     (parts.isClient ? hosts[0]?.id : runtime.self)
   if (creator === undefined) throw new RoostError('QUOTA_UNAVAILABLE', 'no reachable machine can host the quota ledger')
   await vo.admin.set({

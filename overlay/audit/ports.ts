@@ -50,7 +50,7 @@ export interface AuditPorts {
   /** Whether this node is a client, which keeps no copies. */
   readonly isClient?: boolean | undefined
   /** Lists the nodes of the home cell, without clients. */
-  nodes(): readonly { readonly id: PeerId; readonly isUp: boolean; readonly isEphemeral?: boolean }[]
+  nodes(): readonly { readonly id: PeerId; readonly isUp: boolean; readonly mayStore?: boolean }[]
   /** Lists the nodes that a search covers, in all cells. */
   allNodes(): Promise<readonly AskedNode[]>
   /** The number of nodes that a search asks at a time. */

@@ -108,9 +108,9 @@ export class Replicator {
     const known = this.#candidates.get(origin)
     if (known) return known
     const counts = new Map([[this.#ports.sponsorOf(origin), up.length]])
-    const forgetful = new Set(this.#ports.nodes().flatMap(({ id, isEphemeral }) => (isEphemeral ? [id] : [])))
+    const unfit = new Set(this.#ports.nodes().flatMap(({ id, mayStore = true }) => (mayStore ? [] : [id])))
     const ranked = up
-      .filter((id) => id !== origin && !forgetful.has(id))
+      .filter((id) => id !== origin && !unfit.has(id))
       .map((id) => ({ id, score: toBase64url(this.#env.crypto.hash([origin, id])) }))
       .sort((one, other) => (one.score < other.score ? -1 : 1))
       .map(({ id }) => {

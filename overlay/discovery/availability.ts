@@ -1,6 +1,6 @@
 import type { Attributes } from '../attributes/index.ts'
-import type { Runtime } from '../env/index.ts'
-import type { NodeInfo } from './nodes.ts'
+import type { PeerId, Runtime } from '../env/index.ts'
+import type { NodeInfo, Nodes } from './nodes.ts'
 
 /** Holds a value such as `sometimes 30% learned`. The prefix leaves the name `Availability` to users' labels. */
 export const AVAILABILITY_ATTRIBUTE = 'RoostAvailability'
@@ -49,10 +49,21 @@ export function availabilityAttributes(availability: Availability, isGoingAway =
   return { [AVAILABILITY_ATTRIBUTE]: `${value}${forgets ? ' ephemeral' : ''}${isGoingAway ? ' away' : ''}` }
 }
 
-/** Returns whether a node forgets everything at power-off, so that it must not be given anything to keep. */
+/** Returns whether a node says that it forgets everything at power-off. */
 export function isEphemeral(node: Partial<Pick<NodeInfo, 'attributes'>> | undefined): boolean {
   const value = node?.attributes?.[AVAILABILITY_ATTRIBUTE]
   return typeof value === 'string' && value.includes(' ephemeral')
+}
+
+/**
+ * Returns whether a node may be given anything to keep for others, such as a replica, a vote or a backup. A
+ * network-booted one could disclose it, and an ephemeral one would lose it.
+ */
+export function mayStoreOn(
+  nodes: Pick<Nodes, 'isNetworkBooted'>,
+  node: { readonly id: PeerId } & Partial<Pick<NodeInfo, 'attributes'>>,
+): boolean {
+  return !nodes.isNetworkBooted?.(node.id) && !isEphemeral(node)
 }
 
 /** Tells a machine's owner where its availability comes from, and how to change it. */

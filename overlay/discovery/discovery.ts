@@ -72,6 +72,7 @@ export function createDiscovery(dependencies: DiscoveryDependencies, options: Di
  * sampling once it is available.
  */
 class MountedDiscovery implements GossipDiscovery {
+  readonly #isNetworkBooted: DiscoveryDependencies['isNetworkBooted']
   readonly #runtime: Runtime
   readonly #store: (kept: Plain) => void
   readonly #isRemoved: DiscoveryDependencies['isRemoved']
@@ -112,6 +113,7 @@ class MountedDiscovery implements GossipDiscovery {
     this.#store = dependencies.store ?? (() => {})
     this.#onEvent = dependencies.onEvent ?? (() => {})
     this.#isRemoved = dependencies.isRemoved
+    this.#isNetworkBooted = dependencies.isNetworkBooted
     this.#remembered = dependencies.remembered
     this.#startedAtMs = host.runtime.nowMs
     this.#seeds = options.seeds ?? []
@@ -353,6 +355,10 @@ class MountedDiscovery implements GossipDiscovery {
     if (member) return infoOf(member)
     const remembered = this.#remembered?.get(id)
     return remembered && this.#selection.cells.isHomePeer(id) ? remembered : this.#remoteNodes?.get(id)
+  }
+
+  isNetworkBooted(id: PeerId): boolean {
+    return this.#isNetworkBooted?.(id) === true
   }
 
   watch(listener: (node: NodeInfo) => void): () => void {

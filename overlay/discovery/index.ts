@@ -9,6 +9,7 @@ export {
   isAway,
   isEphemeral,
   lastSeenAtMs,
+  mayStoreOn,
   presenceOf,
   type Availability,
   type Presence,

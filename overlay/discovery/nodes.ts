@@ -130,6 +130,11 @@ export interface Nodes {
   /** Returns a node. One in another cell may be unknown at first; looking it up makes the daemon track it. */
   get(id: PeerId): NodeInfo | undefined
   /**
+   * Returns whether a node joined with a ticket for network boot, so that anyone on its LAN may have its key. Its inviter
+   * has signed that, whereas a node chooses its own attributes.
+   */
+  isNetworkBooted?(id: PeerId): boolean
+  /**
    * Finds matching nodes; the result may be empty. Throws `EXPRESSION_MALFORMED` on a syntax error, and `CANCELLED`,
    * with the explanation in `data`, if the signal aborts.
    */

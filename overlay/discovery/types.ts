@@ -28,6 +28,8 @@ export interface DiscoveryDependencies {
   readonly store?: (kept: Plain) => void
   /** Returns whether a node has been removed for good. `list` leaves it out, so that it is not reported as down. */
   readonly isRemoved?: (peer: PeerId) => boolean
+  /** Looks a node up in the roster for `Nodes.isNetworkBooted`. */
+  readonly isNetworkBooted?: (peer: PeerId) => boolean
   /** The host's connections. With them, discovery measures round trips and adapts the waits of searches. */
   readonly links?: Links | undefined
   /** Receives discovery events, for logging and metrics. */

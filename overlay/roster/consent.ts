@@ -22,6 +22,7 @@ export interface NodeAdmission {
   readonly act: ActOf<'found' | 'admit' | 'login'>
   readonly owner: PeerId | undefined
   readonly inviters: readonly PeerId[]
+  readonly ticket: ActOf<'ticket'> | undefined
 }
 
 /** Signs the terms of an admission with a node's key, and returns the signature in base64url. */

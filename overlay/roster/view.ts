@@ -6,6 +6,7 @@ import { bindingAdmissions, type NodeAdmission } from './consent.ts'
 import { deputyLogsOf } from './deputies.ts'
 import { inLogOrder, type Logs } from './logs.ts'
 import { logOf, type Act, type ActOf, type RosterEntry } from './statement.ts'
+import { isForNetworkBoot } from './network-boot.ts'
 import { resolveHandovers, type Handover } from './handovers.ts'
 import { applyNodeLogs } from './node-log.ts'
 import { accessEntryOf, EVERYONE, type AccessList, type NamedQueue } from '../vo/index.ts'
@@ -26,6 +27,8 @@ export interface RosterNode {
   isClient?: boolean
   isLeaving?: boolean
   hasLeft?: boolean
+  /** Set if any of its tickets was for network boot. Anyone may have its key, so no later admission undoes that. */
+  isNetworkBooted?: true
   readonly invitedBy: Set<PeerId>
 }
 
@@ -177,6 +180,10 @@ export class RosterView {
   get cordons(): Map<PeerId, string> {
     const acts = [...this.#settings.values()].flatMap(([act]) => (act?.type === 'cordon' && act.reason ? act : []))
     return new Map(acts.map(({ machine, reason }) => [machine, `cordoned by an admin: ${reason}`]))
+  }
+
+  isNetworkBooted(node: PeerId): boolean {
+    return this.nodes.get(node)?.isNetworkBooted === true
   }
 
   /** Returns whether a node's retirement is complete. */
@@ -393,7 +400,7 @@ export class RosterView {
     if (!isRepeat) ticket?.admitted.push(act)
     const inviters = signer === this.#authority ? [] : [ticket?.requester ?? member, member]
     if (act.user) this.#addMember(act.user.id, act.user.name, inviters)
-    if (!act.isGuest) this.#addNode(act, act.user?.id, inviters)
+    if (!act.isGuest) this.#addNode(act, act.user?.id, inviters, ticket)
   }
 
   #applyRenames(): void {
@@ -437,17 +444,23 @@ export class RosterView {
     this.members.set(id, member)
   }
 
-  #addNode(act: NodeAdmission['act'], owner: PeerId | undefined, inviters: readonly PeerId[]): void {
+  #addNode(
+    act: NodeAdmission['act'],
+    owner: PeerId | undefined,
+    inviters: readonly PeerId[],
+    ticket?: RosterTicket,
+  ): void {
     const admissions = this.#admissions.get(act.node) ?? []
-    admissions.push({ act, owner, inviters })
+    admissions.push({ act, owner, inviters, ticket })
     this.#admissions.set(act.node, admissions)
   }
 
   #applyAdmissions(): void {
     for (const [id, admissions] of this.#admissions)
-      for (const { act, owner, inviters } of bindingAdmissions(admissions)) {
+      for (const { act, owner, inviters, ticket } of bindingAdmissions(admissions)) {
         const node = this.nodes.get(id) ?? { id, name: act.nodeName, owners: new Set(), invitedBy: new Set() }
         node.owners.add(owner)
+        if (ticket?.role === 'node' && isForNetworkBoot(ticket.labels)) node.isNetworkBooted = true
         for (const inviter of inviters) node.invitedBy.add(inviter)
         this.nodes.set(id, node)
       }

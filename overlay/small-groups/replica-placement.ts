@@ -6,7 +6,7 @@ import {
   Absences,
   availabilityOf,
   compareAvailability,
-  isEphemeral,
+  mayStoreOn,
   type NodeInfo,
   type Nodes,
 } from '../discovery/index.ts'
@@ -40,7 +40,7 @@ const PROBES_COUNT = 4
 export interface PlacementPorts {
   readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'rng'>
   readonly groups: Pick<Groups, 'recovery'>
-  readonly nodes: Pick<Nodes, 'get' | 'list' | 'hasSeveralCells'>
+  readonly nodes: Pick<Nodes, 'get' | 'list' | 'hasSeveralCells' | 'isNetworkBooted'>
 }
 
 export interface PlacementOptions {
@@ -177,7 +177,7 @@ export class ReplicaPlacement {
     const local = nodes.list()
     const remote = found.filter((id) => !local.some((node) => node.id === id)).flatMap((id) => nodes.get(id) ?? [])
     return [...local, ...remote]
-      .filter((node) => !isEphemeral(node))
+      .filter((node) => mayStoreOn(nodes, node))
       .filter(({ id, state }) => state === 'alive' && !members.includes(id) && !this.#isLeaving(id, options))
       .filter(({ id }) => id !== options.uncounted && groups.recovery?.mayHost(this.#kind, name, id) !== false)
   }
@@ -327,6 +327,8 @@ export class ReplicaPlacement {
   }
 
   #isLeaving(node: PeerId, options: PlacementOptions): boolean {
+    const { nodes, runtime } = this.#ports
+    if (node !== runtime.self && nodes.isNetworkBooted?.(node)) return true
     return this.#isGone(node, options) || options.isUnfit?.(node) === true
   }
 

@@ -6,7 +6,7 @@
 import { open } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
 import type { Host } from '../../../overlay/contract/index.ts'
-import { compareAvailability, isEphemeral, availabilityOf, RoostError, shape } from '../../../overlay/index.ts'
+import { compareAvailability, availabilityOf, mayStoreOn, RoostError, shape } from '../../../overlay/index.ts'
 import type { PeerId, ShapeOf } from '../../../overlay/index.ts'
 import { submittedIdOf } from '../../protocol/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
@@ -58,7 +58,7 @@ export class BackupHandover {
     const holders = nodes
       .list()
       .filter(({ id, state }) => id !== self && state === 'alive' && !groups.recovery?.retiring.has(id))
-      .filter((node) => node.id !== backup.node && !except.includes(node.id) && !isEphemeral(node))
+      .filter((node) => node.id !== backup.node && !except.includes(node.id) && mayStoreOn(nodes, node))
       .sort((one, other) => compareAvailability(availabilityOf(one), availabilityOf(other)))
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
     for (const { id, name } of holders.slice(0, HOLDERS_TRIED_MAX))

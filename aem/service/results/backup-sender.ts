@@ -5,7 +5,7 @@ import {
   asRoostError,
   availabilityOf,
   BoundedMap,
-  isEphemeral,
+  mayStoreOn,
   RoostError,
   Semaphore,
   type PeerId,
@@ -227,7 +227,7 @@ export class BackupSender {
       (node) =>
         node !== self &&
         !group.some(({ except }) => except?.includes(node)) &&
-        !isEphemeral(nodes.get(node)) &&
+        mayStoreOn(nodes, nodes.get(node) ?? { id: node }) &&
         !groups?.recovery?.retiring.has(node) &&
         (nodes.get(node)?.state ?? 'alive') === 'alive',
     )

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { isEphemeral, type Groups, type NodeInfo, type Nodes, type PeerId } from '../../../overlay/index.ts'
+import { mayStoreOn, type Groups, type NodeInfo, type Nodes, type PeerId } from '../../../overlay/index.ts'
 
 /** In a larger grid, a hash of the name chooses this many machines to vote on it. */
 const VOTERS_COUNT_MAX = 31
@@ -18,14 +18,14 @@ export function rosterMachines({ trust, nodes }: Grid): Machine[] {
 }
 
 /**
- * Returns the machines that vote on a name in a `Registry`. An ephemeral one would forget its vote. A node that has never
- * seen it counts it as silent, and so needs a majority that is also one of the others.
+ * Returns the machines that vote on a name in a `Registry`. A node that has never seen an ephemeral one
+ * counts it as silent, and so needs a majority that is also one of the others.
  */
 export function registryVoters(grid: Grid, name: string): PeerId[] {
   const { groups, nodes } = grid
   const isLost = (id: PeerId): boolean => groups.recovery?.isGivenUp(id) === true && nodes.get(id)?.state !== 'alive'
   return [...new Set(rosterMachines(grid).map(({ id }) => id))]
-    .filter((id) => !isLost(id) && !isEphemeral(nodes.get(id)))
+    .filter((id) => !isLost(id) && mayStoreOn(nodes, nodes.get(id) ?? { id }))
     .map((id) => ({ id, rank: hash('sha256', `${name} ${id}`) }))
     .sort((one, other) => (one.rank < other.rank ? -1 : 1))
     .slice(0, VOTERS_COUNT_MAX)

@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  isEphemeral,
   errorFromRecord,
   EXIT,
+  isForNetworkBoot,
+  mayStoreOn,
+  NETWORK_BOOT_LABEL,
   RoostError,
   TICKET_DEPUTIES_MAX,
   type Discovery,
@@ -26,7 +28,7 @@ export const TICKETS_FOR_OTHERS_MAX = 1_000
 export interface InvitationDependencies {
   readonly vo: Vo
   readonly network: Pick<Network, 'self' | 'addresses' | 'connect' | 'peerFetch'>
-  readonly discovery: Pick<Discovery, 'get' | 'list'>
+  readonly discovery: Pick<Discovery, 'get' | 'list' | 'isNetworkBooted'>
   readonly link: Pick<RosterLink, 'neighbours' | 'copies'>
 }
 
@@ -57,6 +59,14 @@ export async function issueWithDeputies(
   terms: Omit<TicketTerms, 'addresses' | 'deputies'>,
 ): Promise<Invitation> {
   const { vo, network, link } = parts
+  if (terms.role !== 'node' && isForNetworkBoot(terms.labels ?? []))
+    throw new RoostError(
+      'USAGE',
+      `a ticket with the label ${NETWORK_BOOT_LABEL} is public, so it cannot admit a member`,
+      {
+        hint: 'add `--role node`',
+      },
+    )
   const deputies = await chooseDeputies(parts, (terms.uses ?? 1) > 1 ? TICKET_DEPUTIES_MAX : SINGLE_USE_DEPUTIES_COUNT)
   const addresses = network.addresses()
   if (addresses.length + deputies.length > 0) {
@@ -125,7 +135,7 @@ async function chooseDeputies(
   const alive = new Map(
     discovery
       .list()
-      .flatMap((node) => (node.state === 'alive' && !isEphemeral(node) ? [[node.id, node.addresses]] : [])),
+      .flatMap((node) => (node.state === 'alive' && mayStoreOn(discovery, node) ? [[node.id, node.addresses]] : [])),
   )
   const isRelayed = ({ addresses }: TicketContact): number => Number(addresses[0]?.includes('/p2p-circuit'))
   const candidates = [...view.nodes.keys()]

@@ -15,6 +15,7 @@ interface Situation extends PlacementOptions {
   /** The nodes that stay up. If it is set, the others sleep and all can be standbys. */
   readonly always?: string
   readonly retiring?: string
+  readonly booted?: string
   /** The nodes in other cells. */
   readonly remote?: string
 }
@@ -22,7 +23,7 @@ interface Situation extends PlacementOptions {
 /** Each letter is a node, and the first one plans. */
 function placementOf(
   ids: string,
-  { down = {}, zones = {}, always, retiring = '', remote = '', ...options }: Situation,
+  { down = {}, zones = {}, always, retiring = '', booted = '', remote = '', ...options }: Situation,
 ) {
   const all = Array.from(ids, (id) => ({
     id,
@@ -38,6 +39,7 @@ function placementOf(
     runtime: { self: ids[0], nowMs: 0, rng: seededRng(1) },
     nodes: {
       hasSeveralCells: () => remote !== '',
+      isNetworkBooted: (id: string) => booted.includes(id),
       list: () => all.filter(({ id }) => !remote.includes(id)),
       get: (id: string) => all.find((node) => node.id === id),
     },
@@ -69,6 +71,8 @@ test.each<[string, string, string, Situation, string | undefined]>([
   ['keeps a single voter in a grid of two', 's', 'a', {}, undefined],
   ['adds a standby in a grid of two', 's', 'a', { always: '' }, 'add a'],
   ['keeps the copy of a standby that sleeps', 'sab', '', { always: '', down: { a: 600 }, shrinkMs }, undefined],
+  ['passes over a network-booted machine', 's', 'a', { always: 'a', booted: 'a' }, undefined],
+  ['replaces one that has a replica', 'sab', 'c', { always: 'sab', booted: 'a' }, 'add c'],
   ['prefers machines that stay up', 'sa', 'bcd', { always: 'c' }, 'add c'],
   ['moves a replica to a machine that stays up', 'sab', 'cd', { always: 'd' }, 'add d'],
   ['then drops one that sleeps', 'sabd', '', { always: 'ad' }, 'remove b'],

@@ -4,6 +4,7 @@ import {
   findUnknownNames,
   isDeterministic,
   matches,
+  mayStoreOn,
   namesRoundTrip,
   parseExpression,
   RoostError,
@@ -68,13 +69,14 @@ export class Stores {
     return selection
   }
 
-  /** Returns those of the given nodes that answer that they do not match. A silent node is not among them. */
+  /** Returns those of the given nodes that may store nothing, or that answer that they do not match. */
   async excluded(nodes: Iterable<PeerId>): Promise<readonly PeerId[]> {
-    if (this.#filter === '') return []
     const among = new Set(nodes)
+    const unfit = [...among].filter((id) => !mayStoreOn(this.#host.nodes, { id }))
+    if (this.#filter === '') return unfit
     const query = { where: `(true${this.#filter}) =!= true`, count: Math.max(1, among.size) }
     const { candidates } = await this.#host.nodes.find(query, { timeoutMs: FIND_MS, among })
-    return candidates.map(({ id }) => id)
+    return [...new Set([...unfit, ...candidates.map(({ id }) => id)])]
   }
 
   /** Throws unless `where` is valid and selects at least `copiesCount` stores. Full and sleeping machines count. */
@@ -197,7 +199,8 @@ export class Stores {
     const where = `${FREE_SPACE_ATTRIBUTE} >= ${OBJECT_BYTES_MAX}${this.#filter}`
     const { candidates } = await this.#host.nodes.find({ where, count: STORES_COUNT_MAX }, { timeoutMs: FIND_MS })
     this.#atMs = this.#host.runtime.nowMs
-    this.#offers = candidates.map(({ id, attributes }) => {
+    const fit = candidates.filter((node) => mayStoreOn(this.#host.nodes, node))
+    this.#offers = fit.map(({ id, attributes }) => {
       const { [FREE_SPACE_ATTRIBUTE]: freeBytes, Zone: zone } = attributes
       const isAlwaysUp = availabilityOf(this.#host.nodes.get(id) ?? { attributes })?.kind === 'always'
       return {

@@ -1,5 +1,5 @@
 import type { NodeInfo } from '../../../../overlay/contract/index.ts'
-import { isEphemeral, type CallEnv, type PeerId } from '../../../../overlay/index.ts'
+import { mayStoreOn, type CallEnv, type Nodes, type PeerId } from '../../../../overlay/index.ts'
 import { floorTo, HOUR_MS, MINUTE_MS, type Receipt, type Summary } from '../model/index.ts'
 
 const HOLDERS_COUNT = 3
@@ -14,7 +14,9 @@ const TIMEOUT_MS = 10_000
 
 interface Dependencies {
   readonly env: Pick<CallEnv<Summary, Receipt>, 'self' | 'wallMs' | 'call'>
-  readonly nodes: { list(): readonly (Pick<NodeInfo, 'id' | 'state'> & Partial<Pick<NodeInfo, 'attributes'>>)[] }
+  readonly nodes: Pick<Nodes, 'isNetworkBooted'> & {
+    list(): readonly (Pick<NodeInfo, 'id' | 'state'> & Partial<Pick<NodeInfo, 'attributes'>>)[]
+  }
   readonly summarise: (sinceMs: number, untilMs: number) => Summary
 }
 
@@ -65,7 +67,7 @@ export class Replicator {
 
   #holders(): PeerId[] {
     const { nodes, env } = this.#dependencies
-    const live = nodes.list().flatMap((node) => (node.state === 'alive' && !isEphemeral(node) ? node.id : []))
+    const live = nodes.list().flatMap((node) => (node.state === 'alive' && mayStoreOn(nodes, node) ? node.id : []))
     for (const id of this.#failed.keys()) if (!live.includes(id)) this.#failed.delete(id)
     const ids = live.filter((id) => (this.#failed.get(id)?.retryAt ?? 0) <= this.#samplesCount).sort()
     return [...ids.filter((id) => id > env.self), ...ids.filter((id) => id < env.self)].slice(0, HOLDERS_COUNT)
