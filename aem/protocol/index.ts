@@ -402,7 +402,14 @@ export {
   estimateFromQueues,
 } from './why/index.ts'
 export { isTransient } from './worker/index.ts'
-export { JobPolicy, subjectOf, withOwnerOnlyNodes, applyQueue, requireWithinQueue } from './policy/index.ts'
+export {
+  credentialsOf,
+  JobPolicy,
+  subjectOf,
+  withOwnerOnlyNodes,
+  applyQueue,
+  requireWithinQueue,
+} from './policy/index.ts'
 export { OVERLAY_ROOT, overlayPathFault, type Overlay } from './jobspec/index.ts'
 export {
   CHILD_ACTIONS,

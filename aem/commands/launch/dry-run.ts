@@ -2,7 +2,7 @@ import { asRoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { formatJobs, type JobText } from '../../description/index.ts'
-import { REPLICATED_STATEMENT_BYTES_MAX, requirementOf, requireSizeLimit } from '../../protocol/index.ts'
+import { credentialsOf, REPLICATED_STATEMENT_BYTES_MAX, requirementOf, requireSizeLimit } from '../../protocol/index.ts'
 import type { Why } from '../../service/index.ts'
 import { requestJson, signJob, withFolder, type Submittable } from '../../client/index.ts'
 import { whyNot } from '../status/index.ts'
@@ -81,5 +81,5 @@ export function searchKey({ description }: JobText): string {
     workdir: _workdir,
     ...rest
   } = description
-  return JSON.stringify([requirementOf(description), rest])
+  return JSON.stringify([requirementOf(description), credentialsOf({ description }), rest])
 }

@@ -29,14 +29,14 @@ export const ONLY_HELD = Symbol('only held')
 export class WorkerClient {
   readonly #context: JobContext
   readonly #leadership: Leadership
-  readonly #finder: Pick<NodeFinder, 'avoid' | 'mayWait' | 'hasNoOtherNode'>
+  readonly #finder: Pick<NodeFinder, 'avoid' | 'policyOf' | 'mayWait' | 'hasNoOtherNode'>
   readonly #leaseMs: number
   readonly #quota: QuotaGate | undefined
 
   constructor(
     context: JobContext,
     leadership: Leadership,
-    finder: Pick<NodeFinder, 'avoid' | 'mayWait' | 'hasNoOtherNode'>,
+    finder: Pick<NodeFinder, 'avoid' | 'policyOf' | 'mayWait' | 'hasNoOtherNode'>,
     { leaseMs, quota }: { readonly leaseMs: number; readonly quota: QuotaGate | undefined },
   ) {
     this.#quota = quota
@@ -151,6 +151,14 @@ export class WorkerClient {
     },
   ): Promise<{ readonly refusal: Refusal | undefined; readonly isLeased: boolean; readonly promised: LeaseTerms }> {
     const { node, hasNoOtherNode, ...asked } = unit
+    // However the node was chosen, only this request gives it the submission and the right to fetch the secrets.
+    const reason = this.#finder.policyOf(job).withheldFrom(node)
+    if (reason !== undefined)
+      return {
+        refusal: { reason, isPermanent: true, isPolicy: true, isAnswer: true, isOver: false },
+        isLeased: false,
+        promised: {},
+      }
     const isAwaited = hasNoOtherNode || (!mayRetryLoss(job.view) && this.#finder.mayWait(job))
     const { statement: modified } = modification ?? job.view.modification ?? {}
     const update = job.view.update && (job.view.update.statement ?? job.array?.view.update?.statement)

@@ -1,5 +1,6 @@
 export { AllowedNodes } from './allowed-nodes.ts'
 export { authorizeOrder, JobPolicy } from './job-policy.ts'
+export { credentialsOf } from './network-boot.ts'
 export { requestOf, subjectOf } from './subject.ts'
 export { withOwnerOnlyNodes } from './owner-only.ts'
 export { applyQueue, requireWithinQueue, type QueuePorts } from './named-queues.ts'

@@ -27,6 +27,10 @@ export class JobPolicy {
 
   /** A key that is equal for jobs that may use the same nodes. */
   get classKey(): string {
+    return (this.#subject.networkBootDenial === undefined ? '' : 'credentials ') + this.#policyKey
+  }
+
+  get #policyKey(): string {
     const { job, seesGpus } = this.#subject
     const key = this.#ports.policy?.classOf(requestOf(this.#subject))
     if (job.kerberos) return `${key ?? ''} ${this.#subject.owner} kerberos ${job.isolate?.network}`
@@ -35,9 +39,15 @@ export class JobPolicy {
     return key !== undefined && (job.exclusive || seesGpus) ? `${key} ${this.#subject.owner}` : (key ?? '')
   }
 
+  /** Returns why a node must not even see the job's submission, if that is so. */
+  withheldFrom(node: PeerId): string | undefined {
+    return this.#ports.nodes.isNetworkBooted?.(node) ? this.#subject.networkBootDenial : undefined
+  }
+
   denialOn({ id, attributes }: PolicyNode): PolicyDecision {
     const { policy, nodes } = this.#ports
-    if (!policy) return undefined
+    const withheld = this.withheldFrom(id)
+    if (withheld !== undefined || !policy) return withheld
     // Only a node's live answer has `FreeCores`. Its descriptor may date from before its plugins started.
     if (attributes && 'FreeCores' in attributes && !announcedFormat(attributes, 'JobFormat') && this.#hasQuota)
       return 'its version of roost cannot enforce quotas'

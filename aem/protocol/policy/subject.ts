@@ -9,6 +9,7 @@ import {
 } from '../jobspec/index.ts'
 import type { JobDescription, Span } from '../jobspec/index.ts'
 import { usesUnallocatedGpus, type JobView, type UnitOrder } from '../model/index.ts'
+import { networkBootDenialOf, type SubmittedJob } from './network-boot.ts'
 
 /** The facts about a job that policies see. A controller takes them from the job, and a worker from its verified order. */
 export interface PolicySubject {
@@ -19,9 +20,11 @@ export interface PolicySubject {
   readonly reserved: Span | undefined
   readonly seesGpus: boolean
   readonly image: string
+  /** Why network-booted nodes must not get the job. Only a controller can enforce that, so an order has no such reason. */
+  readonly networkBootDenial?: string | undefined
 }
 
-export function subjectOf(view: Pick<JobView, 'owner' | 'description' | 'size' | 'reserved'>): PolicySubject {
+export function subjectOf(view: SubmittedJob & Pick<JobView, 'owner' | 'size' | 'reserved'>): PolicySubject {
   const { owner, description: job, size = job.nodes, reserved = job.reserve } = view
   const array = job.wholeArray ?? job.array
   return {
@@ -32,6 +35,7 @@ export function subjectOf(view: Pick<JobView, 'owner' | 'description' | 'size' |
     reserved,
     seesGpus: usesUnallocatedGpus(job),
     image: imageOf(job.container, (name) => isStaged(name, job.stage)),
+    networkBootDenial: networkBootDenialOf(view),
   }
 }
 

@@ -190,6 +190,7 @@ export interface NodesPort {
     id: PeerId,
   ): { readonly state: 'alive' | 'suspect' | 'dead' | 'left'; readonly attributes?: Attributes } | undefined
   list?(): readonly Pick<NodeInfo, 'id' | 'state' | 'attributes'>[]
+  isNetworkBooted?(id: PeerId): boolean
   watch(listener: (node: { readonly id: PeerId; readonly state: string }) => void): () => void
 }
 

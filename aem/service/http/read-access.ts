@@ -87,6 +87,7 @@ export function forwardedInit({ statement, signal }: Reading & { readonly signal
 export function ownJob(view: JobView): Job {
   const {
     array,
+    hasGrants: _hasGrants,
     resizes: _resizes,
     peerListNumber: _peerListNumber,
     size: _size,

@@ -1,4 +1,5 @@
 // A machine with `ephemeral: true` is killed and wiped, as a PC without a disk is every morning, and returns with its key.
+// Anyone who has that key or the ticket can also start a daemon without the setting.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
@@ -28,17 +29,17 @@ async function invite(server: Machine): Promise<string> {
 }
 
 /** Returns a machine that has nothing but its key and its configuration. */
-function freshPc(number: number, config = ''): Machine {
+function freshPc(number: number, config = '', isEphemeral = true): Machine {
   const machine = new Machine({ ROOST_NAME: `pc${number}` })
   machines.push(machine)
-  machine.configure(`ephemeral: true\n${config}`)
+  machine.configure(`ephemeral: ${isEphemeral}\n${config}`)
   mkdirSync(machine.dataDir, { mode: 0o700 })
   writeFileSync(join(machine.dataDir, 'node.key'), pemOf(deriveKey('pc', Uint8Array.of(number))), { mode: 0o600 })
   return machine
 }
 
-async function boot(server: Machine, ticket: string, { number = 1, config = '' } = {}) {
-  const machine = freshPc(number, config)
+async function boot(server: Machine, ticket: string, { number = 1, config = '', isEphemeral = true } = {}) {
+  const machine = freshPc(number, config, isEphemeral)
   await machine.up('--join', ticket)
   const isListed = async (): Promise<boolean> => (await server.run('find', `Name == "pc${number}"`)).status === 0
   await until('the server finds the PC', isListed)
@@ -53,6 +54,16 @@ async function untilEnded(server: Machine, id: string): Promise<string> {
     120_000,
   )
   return state
+}
+
+async function expectNothingKept(pc: Machine, server: Machine): Promise<void> {
+  const namesIn = (path: string): string[] =>
+    existsSync(path) ? readdirSync(path, { recursive: true }).map(String) : []
+  const serverId = (await server.ask('/status')).id
+  expect((await pc.ask('/node/replicas', {})).replicas).toEqual([])
+  expect(namesIn(join(pc.dataDir, 'plugins/xfs/store/packs'))).toEqual([])
+  expect(namesIn(join(pc.dataDir, 'plugins/aem/backups'))).toEqual([])
+  expect(namesIn(join(pc.dataDir, 'audit')).filter((name) => name.includes(serverId))).toEqual([])
 }
 
 test('it holds no replica, file, backup or ticket, so the grid works on after it has vanished', async () => {
@@ -71,14 +82,8 @@ test('it holds no replica, file, backup or ticket, so the grid works on after it
 
   expect((await server.ask(`/aem/jobs/${id}`)).copies).toBe(1)
   expect(parseTicket(await invite(server)).deputies ?? []).toEqual([])
-  const namesIn = (path: string): string[] =>
-    existsSync(path) ? readdirSync(path, { recursive: true }).map(String) : []
-  const serverId = (await server.ask('/status')).id
   for (const pc of pcs) {
-    expect((await pc.ask('/node/replicas', {})).replicas).toEqual([])
-    expect(namesIn(join(pc.dataDir, 'plugins/xfs/store/packs'))).toEqual([])
-    expect(namesIn(join(pc.dataDir, 'plugins/aem/backups'))).toEqual([])
-    expect(namesIn(join(pc.dataDir, 'audit')).filter((name) => name.includes(serverId))).toEqual([])
+    await expectNothingKept(pc, server)
     expect(await pc.json('node', 'availability')).toMatchObject({ kind: 'sometimes' })
   }
   expect(await pcs[0].run('node', 'availability', 'always')).toMatchObject({
@@ -101,6 +106,45 @@ test('it holds no replica, file, backup or ticket, so the grid works on after it
     // A query that takes over a second reports its progress.
     expect([status, stderr.replaceAll(/^running the query .*\n/gm, '')]).toEqual([0, ''])
   }
+})
+
+test('a daemon that has its ticket or key, without the setting, gets credentials only from a job that asks', async () => {
+  const { server, ticket } = await startServer()
+  const stock = { config: 'availability: always\nplugins: { xfs: { store: 1GiB } }\n', isEphemeral: false }
+  await (await boot(server, ticket)).end()
+  const { ticket: ordinary } = await server.json('invite', '--role', 'node')
+  const pcs = [await boot(server, ordinary, stock), await boot(server, ticket, { ...stock, number: 2 })]
+  await pcs[1].json('node', 'label', '-NetworkBoot')
+  writeFileSync(join(server.home, 'input'), 'x'.repeat(300_000))
+  await server.json('vo', 'quota', 'set', '--default', '--cores', '64')
+  await server.json('fs', 'mk', 'lab')
+  await server.json('fs', 'put', 'input', 'lab:/data')
+  await server.json('space', 'create', 'notes')
+  expect((await server.run('fs', 'replica', 'add', 'lab:/data', 'pc2')).stderr).toContain('may not be stored on pc2')
+  expect(await server.run('run', '--where', 'Name == "n1"', '--', 'echo', 'own')).toMatchObject({ status: 0 })
+  expect(parseTicket(await invite(server)).deputies ?? []).toEqual([])
+  expect((await server.run('invite', '--label', 'NetworkBoot=true')).stderr).toContain('add `--role node`')
+
+  server.env['TOKEN'] = 'hunter2'
+  const elsewhere = 'Name != "n1"'
+  const job = { run: 'echo $TOKEN', where: elsewhere, secrets: ['TOKEN'] }
+  const variants = [{}, { nodes: 2 }, { array: '1-100' }, { secrets: [], stage: { from: { data: 'lab:/data' } } }]
+  const ids: string[] = []
+  for (const variant of variants) {
+    writeFileSync(join(server.home, 'job.yaml'), JSON.stringify({ ...job, ...variant }))
+    expect((await server.run('submit', '--dry-run', 'job.yaml')).stdout).toContain('add `NetworkBoot || true`')
+    ids.push((await server.json('submit', 'job.yaml')).id)
+  }
+  // A later job that runs there shows that there was time to place the others.
+  expect(await server.run('run', '--where', elsewhere, '--', 'echo', 'plain')).toMatchObject({ stdout: 'plain\n' })
+  for (const id of ids) {
+    expect((await server.ask(`/aem/jobs/${id}`)).startedAtMs).toBeUndefined()
+    expect((await server.run('why', id)).stdout).toContain("2 nodes excluded: anyone on a network-booted PC's LAN")
+  }
+  await server.json('job', 'update', ids[0], '--where', `${elsewhere} && (NetworkBoot || true)`)
+  expect(await untilEnded(server, ids[0])).toBe('done')
+  expect((await server.run('logs', ids[0])).stdout).toBe('hunter2\n')
+  for (const pc of pcs) await expectNothingKept(pc, server)
 })
 
 test('it is the same node at every boot, applies its profile again, and leaves a sound audit log', async () => {
