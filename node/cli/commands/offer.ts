@@ -5,7 +5,7 @@ import type { Flags } from '../action.ts'
 import { get, send } from '../request.ts'
 import { commandPrefix, type Session } from '../session.ts'
 import { readDelayMs, readOfferFlags, readUntilMs } from './offer-flags.ts'
-import { warnOfOtherGrids } from './other-grids.ts'
+import { forgetPausedAlong, pauseOtherGrids, resumeOtherGrids, warnOfOtherGrids } from './other-grids.ts'
 
 /** `roost node offer`: applies the flags, if any, and prints what the machine lends. */
 export async function offerNode(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
@@ -47,6 +47,8 @@ export async function pauseNode(session: Session, _args: readonly string[], flag
   const report = await send<LendingReport>(session, 'POST', '/node/pause', request)
   printState(session, report)
   printWarnings(session, report)
+  await forgetPausedAlong(session)
+  await pauseOtherGrids(session, request)
   session.output.progress(`end the pause with \`${commandPrefix(session.globals)} node resume\``)
   await warnOfOtherGrids(session)
 }
@@ -56,6 +58,8 @@ export async function resumeNode(session: Session): Promise<void> {
   const report = await send<LendingReport>(session, 'DELETE', '/node/pause')
   printState(session, report)
   printWarnings(session, report)
+  await forgetPausedAlong(session)
+  await resumeOtherGrids(session)
   if (report.pause)
     session.output.progress(
       `to lend the machine now, run \`${commandPrefix(session.globals)} node offer --when always\``,

@@ -131,13 +131,27 @@ describe.skipIf(NO_OWNERS)("a machine in its owner's grid and in a club's", () =
     await untilState(dave, id, 'done')
   })
 
+  test('pauses and resumes both grids, but leaves a grid that was paused by itself', async () => {
+    const pausedAfter = async (line: string): Promise<boolean[]> => {
+      await bob.json(...line.split(' '))
+      const offers = [await bob.json('node', 'offer'), await bob.json('--context', 'club', 'node', 'offer')]
+      return offers.map(({ pause }) => pause !== undefined)
+    }
+    expect(await pausedAfter('node pause')).toEqual([true, true])
+    expect(await pausedAfter('node resume')).toEqual([false, false])
+    expect(await pausedAfter('--context club node pause')).toEqual([false, true])
+    expect(await pausedAfter('node pause --for 1h')).toEqual([true, true])
+    expect(await pausedAfter('node resume')).toEqual([false, true])
+    expect(await pausedAfter('--context club node resume')).toEqual([false, false])
+  })
+
   test('names the other grid whenever its owner limits one, until that lends nothing either', async () => {
     const notes = async (line: string): Promise<string> => {
       const { status, stderr } = await bob.run(...line.split(' '))
       expect(status, stderr).toBe(0)
       return stderr
     }
-    for (const command of ['offer --cores 1', 'drain', 'pause', `pause --data ${bob.dataDir}`])
+    for (const command of ['offer --cores 1', 'drain', `pause --data ${bob.dataDir}`])
       expect(await notes(`node ${command}`)).toMatch(/still lends to the grid club.*`roost --context club node pause`/)
     expect(await notes('--context club node pause')).toBe('end the pause with `roost --context club node resume`\n')
     await notes('node resume')
