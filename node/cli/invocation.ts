@@ -10,14 +10,13 @@ const FILE_BYTES_MAX = 1024 * 1024
 const SECRET = /^(join|up|vo login)( |$)/
 /** Matches a ticket, or a URL with a password, in any other command. */
 const CREDENTIAL = /roost\d-[\w-]{60}|:\/\/[^/\s:]*:[^/\s]*@/
-/** Commands that take no program, variable or credential. Only their arguments go into the grid's audit log. */
+/** Commands that take no program, variable, path or credential. Only their arguments go into the grid's audit log. */
 const PUBLIC = new RegExp(
   `^(${[
     '(job )?(hold|release|suspend|resume|requeue|signal|resize|checkpoint|migrate)',
     'cancel|reserve|forgive|invite|down|app',
     'node (label|drain|undrain|offer|pause|resume|share|unshare|isolation|guests|account|forgive)',
     'vo (revoke|role|group|tickets|policy|quota|queue|handover|rename|logout|rotate)',
-    'fs (?!lock|attr|key)[a-z-]+',
   ].join('|')})( |$)`,
 )
 

@@ -67,6 +67,7 @@ describe('command lines', () => {
     'join T',
     'vo login T',
     'fs lock a:/b sh',
+    'fs put /home/bob/grades.csv a:/',
     'fs cp https://h/f?token=1 a:/',
   ])('`%s` stays private', (line) => expect(isPublic(line.split(' '))).toBe(false))
 
