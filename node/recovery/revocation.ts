@@ -1,4 +1,4 @@
-import { splitGroupId, type PeerId } from '../../overlay/index.ts'
+import { isEphemeral, splitGroupId, type PeerId } from '../../overlay/index.ts'
 import { GridSurvey, type RecoveryDependencies } from './survey.ts'
 
 /** What a revocation takes out of the grid. */
@@ -42,7 +42,8 @@ export async function findRevocationLosses(
   const checkResults = async (machine: PeerId): Promise<void> => {
     const name = nameOf(machine)
     const losses = await survey.onlyResultsOn(machine, [...machines, ...members])
-    if (!losses)
+    // An ephemeral machine that is off has kept nothing.
+    if (!losses && !isEphemeral(parts.nodes.get(machine)))
       report({ kind: 'unchecked', text: `could not ask ${name} whether it has the only copy of job results` })
     for (const loss of losses ?? []) report({ kind: 'results', text: `${name}: ${loss}` })
   }

@@ -50,7 +50,9 @@ test('a released grid migrates in place, with its members, tickets and policy', 
   await expect.poll(() => policyOf(n4)).toBe('')
   // The warning names only connected peers, and a search connects to them.
   await expect.poll(async () => (await n2.ask('/find', { where: 'true', count: 4 })).nodes.length).toBe(4)
-  expect((await n2.json('vo', 'revoke', 'user-n3')).warnings).toEqual([expect.stringContaining('upgrade it on n4')])
+  expect((await n2.json('vo', 'revoke', 'user-n3', '--force')).warnings).toEqual([
+    expect.stringContaining('upgrade it on n4'),
+  ])
   expect([n1, n2, n3, n4].flatMap((node) => node.uncaught)).toEqual([])
 })
 

@@ -21,7 +21,7 @@ interface Catalog {
 
 /**
  * Throws if a revocation would take away the majority of a volume's catalog replicas, or the only copy of files or job
- * results. Returns warnings for what could not be checked, and for the volumes of the revoked members, who must not be
+ * results, or if that could not be checked. Returns warnings for the volumes of the revoked members, who must not be
  * able to hold up their own removal.
  */
 export async function requireDataSurvives(
@@ -29,9 +29,11 @@ export async function requireDataSurvives(
   before: Standings,
   after: Standings,
 ): Promise<string[]> {
+  const revocation = revocationBetween(before, after)
+  if (revocation.machines.length === 0) return []
   const [{ catalogs, isComplete }, copies] = await Promise.all([
     owners ? readCatalogs(owners) : { catalogs: [], isComplete: false },
-    checkCopies(recovery, revocationBetween(before, after)),
+    checkCopies(recovery, revocation),
   ])
   const isTheirs = (volume: string): boolean =>
     catalogs.some(({ name, owner }) => name === volume && hasNoOwner(after, owner))
@@ -55,21 +57,28 @@ export async function requireDataSurvives(
   const warnings = [
     ...listed('these volumes of theirs leave the grid with their machines', lost.filter(isTheirs)),
     ...files.flatMap(({ volume, text }) => (isTheirs(volume) ? text : [])),
+  ]
+  const unchecked = [
     ...textsOf('unchecked'),
     ...(isComplete && copies.isComplete
       ? []
       : ['could not check whether every volume and job result survives this; see `roost fs health`']),
   ]
-  if (needed.length === 0) return warnings
+  const risks = [...needed, ...unchecked]
+  if (risks.length === 0) return warnings
   const volumes = [...new Set([...lost, ...files.map(({ volume }) => volume)])]
-  throw new RoostError('CONFLICT', `the revocation would lose data: ${needed.join('. ')}`, {
-    data: {
-      volumes: volumes.filter((name) => !isTheirs(name)),
-      lostIfForced: volumes,
-      losses: [...needed, ...warnings],
+  throw new RoostError(
+    'CONFLICT',
+    `the revocation ${needed.length > 0 ? 'would' : 'could'} lose data: ${risks.join('. ')}`,
+    {
+      data: {
+        volumes: volumes.filter((name) => !isTheirs(name)),
+        lostIfForced: volumes,
+        losses: [...risks, ...warnings],
+      },
+      hint: 'first remove the machines with `roost node rm`, which moves their data; for a machine that is stolen or gone for good, add --force to revoke at once',
     },
-    hint: 'first remove the machines with `roost node rm`, which moves their data; add --force to revoke at once and accept the loss',
-  })
+  )
 }
 
 function revocationBetween(before: Standings, after: Standings): Revocation {
@@ -89,7 +98,6 @@ async function checkCopies(
   revocation: Revocation,
 ): Promise<{ findings: Finding[]; isComplete: boolean }> {
   const findings: Finding[] = []
-  if (revocation.machines.length === 0) return { findings, isComplete: true }
   const findAll = async (): Promise<boolean> => {
     const signal = AbortSignal.timeout(CHECK_MS_MAX)
     await (await recovery()).findRevocationLosses(revocation, (finding) => findings.push(finding), signal)

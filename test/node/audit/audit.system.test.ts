@@ -99,7 +99,7 @@ describe.skipIf(NO_OWNERS)('the audit log of three Unix users', { timeout: 180_0
 
   test('keeps the records of a revoked and destroyed node', async () => {
     await bob.kill(bob.daemon!)
-    await alice.json('vo', 'revoke', 'bob')
+    await alice.json('vo', 'revoke', 'bob', '--force')
     expect(await search(alice, '--node', 'bob-pc', '--member', 'bob', '--action', 'revoke', '--since', '1h')).toEqual([
       'bob vo.revoke carol DENIED bob-pc bob-pc',
     ])

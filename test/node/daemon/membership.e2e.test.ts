@@ -24,7 +24,7 @@ beforeAll(async () => {
   await join(n2, n1)
   await expect(join(n3, n2)).rejects.toThrow('ask user-n1 for a ticket, or to run `roost vo inviters add user-n2`')
   expect(await n1.text('vo inviters add everyone')).toBe('may invite: admins, everyone\n')
-  await expect.poll(async () => (await n2.ask('/vo/permissions')).invite).toBeUndefined()
+  await until('n2 may invite', async () => (await n2.ask('/vo/permissions')).invite === undefined)
   await join(n3, n2)
   for (const node of [n1, n2, n3])
     await until('all are alive', async () => (await node.ask('/status')).nodes.alive === 3)
@@ -60,7 +60,8 @@ test('only admins administer, the last one stays, and doctor asks for a second o
 test('without the first machine, a recovery file restores administration and machines still join', async () => {
   await n1.stop('SIGKILL')
   await n2.text('vo recover -', `\uFEFF${n2.read('lab.recovery').replaceAll('\n', '\r\n')}`)
-  await n2.text('vo revoke user-n1')
+  await expect(n2.text('vo revoke user-n1')).rejects.toThrow('could not ask n1')
+  await n2.text('vo revoke user-n1 --force')
   await expect.poll(async () => (await member(n3, 'user-n1')).state).toBe('revoked')
   const ticket = await n3.text('invite --uses 3 --role node --label Site=lyon')
   n4.write('ticket', ticket)

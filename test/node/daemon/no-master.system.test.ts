@@ -86,7 +86,7 @@ describe.skipIf(NO_OWNERS)('a grid of different Unix users that loses its first 
     await text(carol, 'vo recover lab.recovery')
     await text(carol, `vo tickets cancel ${imageTicket}`)
     expect((await carol.json('vo', 'tickets')).tickets).toEqual([])
-    expect(await text(carol, 'vo revoke alice bob')).toMatch(/still in the grid: carol .*, worker-pc /)
+    expect(await text(carol, 'vo revoke alice bob --force')).toMatch(/still in the grid: carol .*, worker-pc /)
     await untilListed('the revocation is known', (members) =>
       members.some(({ name, state }) => name === 'bob' && state === 'revoked'),
     )

@@ -85,7 +85,7 @@ export function RevokeDialog({ id, isMember, nameOf, onWarnings, onClose }: Revo
       <Warnings warnings={data?.warnings} />
       {lost !== undefined && (
         <>
-          <Notice tone="danger" title="This would lose data">
+          <Notice tone="danger" title="This could lose data">
             <ul>
               {data?.losses?.map((loss) => (
                 <li key={loss}>{loss}</li>
