@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { appendFile, mkdir } from 'node:fs/promises'
+import { mkdir } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { RoostError, type PeerId } from '../../overlay/index.ts'
@@ -267,9 +267,7 @@ export class UnitSetup {
       secrets: unit.secrets?.variables,
       ...transferLimitsOf(unit.confinement),
     }
-    const warnings = await fetchRemoteInputs(order, staging, sources, unit.preparation.signal)
-    if (warnings.length > 0)
-      await appendFile(unit.directory!.stream('stderr'), warnings.map((text) => `roost: ${text}\n`).join(''))
+    await fetchRemoteInputs(order, staging, sources, unit.preparation.signal)
     unit.staging = undefined
   }
 

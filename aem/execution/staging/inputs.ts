@@ -99,33 +99,25 @@ interface RemoteSources extends TransferLimits {
   readonly secrets?: SecretValues | undefined
 }
 
-/**
- * Fetches a unit's `stage.from` inputs, with no overall timeout. Returns a warning for each entry that was skipped.
- */
+/** Fetches a unit's `stage.from` inputs, with no overall timeout. */
 export async function fetchRemoteInputs(
   order: UnitOrder,
   staging: Staging,
   { sourceOf, files, secrets = {}, ...limits }: RemoteSources,
   signal: AbortSignal,
-): Promise<string[]> {
-  const warnings: string[] = []
+): Promise<void> {
   const options = { ...DOWNLOAD_OPTIONS, ...limits }
   const preparePath = (name: string): Promise<string> => staging.preparePath(name)
   for (const remote of order.remoteInputs ?? []) {
     const { url } = remote
     if (isFileServerUrl(url)) {
-      warnings.push(
-        ...(await fetchFromServer(
-          files,
-          { ...accessTo(url, order, secrets), ...limits },
-          { order, remote, preparePath, signal },
-        )),
-      )
+      const access = { ...accessTo(url, order, secrets), ...limits }
+      await fetchFromServer(files, access, { order, remote, preparePath, signal })
       continue
     }
     if (volumePathOf(remote.url)) {
       if (!files) throw refused(remote, 'this node does not run the file plugin')
-      warnings.push(...(await fetchFromVolume(files, { order, remote, preparePath, signal })))
+      await fetchFromVolume(files, { order, remote, preparePath, signal })
       continue
     }
     const file = await staging.preparePath(remote.name)
@@ -134,7 +126,6 @@ export async function fetchRemoteInputs(
     else if (sourceOf) await downloadFrom(sourceOf(order, remote), file, signal)
     else throw refused(remote, 'this node cannot fetch from the sandboxes of other jobs')
   }
-  return warnings
 }
 
 async function writeVerified(input: InputFile, file: string, bytes: ReadableStream<Uint8Array>): Promise<void> {

@@ -24,12 +24,12 @@ export async function connectTo(url: string, access: ServerAccess, files: GridFi
   return files.connect(url, access)
 }
 
-/** Fetches a file or directory over SFTP or FTP. Returns a warning for each entry that was skipped. */
+/** Fetches a file or directory over SFTP or FTP. */
 export async function fetchFromServer(
   files: GridFiles | undefined,
   access: ServerAccess,
   wanted: Wanted,
-): Promise<string[]> {
+): Promise<void> {
   const { remote, signal } = wanted
   const server = await connectTo(remote.url, access, files).catch((cause: unknown) => {
     throw new RoostError('UNIT_FAILED', `${remote.url} could not be fetched: ${asRoostError(cause).message}`, { cause })
@@ -37,7 +37,7 @@ export async function fetchFromServer(
   const close = (): void => server.close()
   signal.addEventListener('abort', close)
   try {
-    return await fetchTree(server, server.pathOf(remote.url), wanted)
+    await fetchTree(server, server.pathOf(remote.url), wanted)
   } finally {
     signal.removeEventListener('abort', close)
     close()

@@ -6,8 +6,10 @@ import { asRoostError, Backoff, RoostError } from '../../../overlay/index.ts'
 import { isTransient, volumePathOf, type RemoteFile, type UnitOrder } from '../../protocol/index.ts'
 import { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 
-/** Maximum number of entries staged from one volume directory, and of skipped entries reported. */
+/** Maximum number of entries staged from one volume directory. */
 const VOLUME_FILES_COUNT_MAX = 10_000
+/** Maximum number of links to directories in one path. It ends cycles. */
+const LINKS_DEPTH_MAX = 8
 /** How many files are fetched concurrently. */
 const CONCURRENCY = 8
 
@@ -26,11 +28,8 @@ export function openVolumeFor({ owner, loans = [] }: UnitOrder, volume: string, 
   throw new RoostError('UNIT_FAILED', `this job has no grant for volume ${volume}`)
 }
 
-/**
- * Fetches a file or directory tree from a volume with the permissions of the unit's owner. Returns a warning for each
- * entry that was skipped.
- */
-export async function fetchFromVolume(files: GridFiles, wanted: Wanted): Promise<string[]> {
+/** Fetches a file or directory tree from a volume with the permissions of the unit's owner. */
+export async function fetchFromVolume(files: GridFiles, wanted: Wanted): Promise<void> {
   const { volume, path } = volumePathOf(wanted.remote.url)!
   return fetchTree(openVolumeFor(wanted.order, volume, files), path, wanted)
 }
@@ -38,13 +37,9 @@ export async function fetchFromVolume(files: GridFiles, wanted: Wanted): Promise
 /** A volume or a server. */
 type Tree = Pick<BorrowedVolume, 'below' | 'open'>
 
-/** Fetches the file or directory at `path`. Returns a warning for each entry that was skipped. */
-export async function fetchTree(
-  volume: Tree,
-  path: string,
-  { remote, preparePath, signal }: Wanted,
-): Promise<string[]> {
-  const { found, skipped } = await withRetries(remote.url, () => allBelow(volume, path), signal)
+/** Fetches the file or directory at `path`. Throws `UNIT_FAILED` unless all of it arrives. */
+export async function fetchTree(volume: Tree, path: string, { remote, preparePath, signal }: Wanted): Promise<void> {
+  const found = await withRetries(remote.url, () => allBelow(volume, path), signal)
   const isFile = found.length === 1 && found[0]!.name === ''
   if (!isFile && remote.sha256 !== undefined) throw failed(remote.url, 'a SHA-256 was given, but it is a directory')
   if (!isFile) await mkdir(await preparePath(remote.name), { recursive: true, mode: 0o700 })
@@ -68,7 +63,6 @@ export async function fetchTree(
   } finally {
     ended.abort()
   }
-  return skipped.map((entry) => `skipped input ${JSON.stringify(within(remote.url, entry.name))}: ${entry.reason}`)
 }
 
 /** Joins paths without normalising them, so that `..` is detected later. */
@@ -76,22 +70,42 @@ function within(path: string, below: string): string {
   return below === '' ? path : `${path.replace(/\/+$/, '')}/${below}`
 }
 
-interface Listing {
-  readonly found: { readonly name: string; readonly isDirectory: boolean }[]
-  readonly skipped: { readonly name: string; readonly reason: string }[]
+interface Listed {
+  readonly name: string
+  readonly isDirectory: boolean
 }
 
-async function allBelow(volume: Tree, path: string): Promise<Listing> {
-  const { found, skipped }: Listing = { found: [], skipped: [] }
-  const onSkipped = (name: string, reason: string): void => {
-    if (skipped.length < VOLUME_FILES_COUNT_MAX) skipped.push({ name, reason })
-  }
-  for await (const one of volume.below(path, onSkipped)) {
-    if (found.length === VOLUME_FILES_COUNT_MAX)
+/** Lists a tree, in which a link stands for what it leads to. Throws if it leads nowhere. */
+async function allBelow(volume: Tree, root: string): Promise<Listed[]> {
+  const found: Listed[] = []
+  const links: { readonly name: string; readonly reason: string; readonly depth: number }[] = []
+  const visit = async (directory: string, depth: number): Promise<void> => {
+    const nameOf = (below: string): string => (directory === '' ? below : within(directory, below))
+    const requireRoom = (): void => {
+      if (found.length + links.length < VOLUME_FILES_COUNT_MAX) return
       throw new RoostError('UNIT_FAILED', `it has more than ${VOLUME_FILES_COUNT_MAX} files; pack them into an archive`)
-    found.push(one)
+    }
+    const onLink = (below: string, reason: string): void => {
+      requireRoom()
+      links.push({ name: nameOf(below), reason, depth: depth + 1 })
+    }
+    for await (const { name, isDirectory } of volume.below(within(root, directory), onLink)) {
+      if (name === '' && depth > 0) throw new RoostError('ENOENT', 'it is not a directory')
+      requireRoom()
+      found.push({ name: nameOf(name), isDirectory })
+    }
   }
-  return { found, skipped }
+  await visit('', 0)
+  for (const { name, reason, depth } of links) {
+    const unusable = (why: string, cause?: unknown): RoostError =>
+      new RoostError('UNIT_FAILED', `${JSON.stringify(name)}: ${why}; repair or remove it`, { cause })
+    if (depth > LINKS_DEPTH_MAX) throw unusable('its links form a cycle')
+    found.push({ name, isDirectory: true })
+    await visit(name, depth).catch((cause: unknown) => {
+      throw ['ENOENT', 'ENOTDIR', 'ELOOP'].includes(asRoostError(cause).code) ? unusable(reason, cause) : cause
+    })
+  }
+  return found
 }
 
 /** Retries a volume request while its replicas are temporarily unavailable. */
