@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
 import { RoostError } from '../../../overlay/index.ts'
-import type { Output } from '../../../overlay/contract/index.ts'
 
 /** A word of the user's command, or one of roost's options with its value. */
 interface Token {
@@ -9,28 +8,21 @@ interface Token {
 }
 
 /**
- * Checks for roost's options after the program's name in `run`, where they may be meant for the program. Throws `USAGE`
- * if one stands between the command's words, and warns if they follow it. `args` is the whole command line.
+ * Throws `USAGE` if one of roost's options follows the program's name in `run`, where it may be meant for the program.
+ * `args` is the whole command line.
  */
-export function checkLateOptions(command: Command, args: readonly string[], output: Output): void {
+export function checkLateOptions(command: Command, args: readonly string[]): void {
   const tokens = tokensOf(command, args) ?? []
   const [name, program, ...rest] = tokens.filter(({ isOption }) => !isOption)
   if (name?.text !== command.name() || !program) return
   const late = tokens.slice(tokens.indexOf(program)).filter(({ isOption }) => isOption)
   const [first] = late
   if (!first) return
-  const last = rest.at(-1)
-  if (last && tokens.indexOf(first) < tokens.indexOf(last))
-    throw new RoostError('USAGE', `${first.text} could be an option of roost or of ${program.text}`, {
-      hint: "put roost's options first, then `--`, then the command",
-    })
   // A quoted command line has its own arguments in it, and scripts append --json to any command.
-  if (!last && (/\s/.test(program.text) || late.every(({ text }) => text === '--json'))) return
-  const taken = late.map(({ text }) => text).join(' ')
-  output.progress(
-    `roost took \`${taken}\` as its own; to pass options to ${program.text}, put \`--\` before the command`,
-    'warning',
-  )
+  if (rest.length === 0 && (/\s/.test(program.text) || late.every(({ text }) => text === '--json'))) return
+  throw new RoostError('USAGE', `${first.text} could be an option of roost or of ${program.text}`, {
+    hint: "put roost's options first, then `--`, then the command",
+  })
 }
 
 /** Splits a command line as the parser will. Returns undefined if the parser will report an unknown option. */

@@ -4,6 +4,7 @@ import { dirname, extname, isAbsolute, normalize } from 'node:path'
 import type { Command } from 'commander'
 import { nearest, RoostError } from '../../../overlay/index.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
+import type { JobText } from '../../description/index.ts'
 import type { JobOptions } from '../job-options.ts'
 import { checkLateOptions } from './late-options.ts'
 
@@ -11,15 +12,18 @@ import { checkLateOptions } from './late-options.ts'
 const AMBIGUOUS = /^(?:-[dit]+|-[dit]*p.*|--(?:detach|commands|port|tty|interactive)(?:=.*)?)$/
 /** sbatch's options that many scripts have too. After the file, they go to the script. */
 const SCRIPT_FLAGS: ReadonlySet<string> = new Set(['--output', '-o', '-b', '-d', '-H'])
+const SHELL_LINE = /^(?!#!)|^#!.*\b(?:ba|da|k|z|t?c)?sh\b/
+/** A use of a shell script's arguments. The fields of a quoted awk program do not count. */
+const ARGUMENT_USE = /^(?![ \t]*#)(?:(?!awk\b).)*(?:\$\{?(?:[1-9@*]|argv)|\$#|\bgetopts\b)/m
 const HELP_FLAGS: ReadonlySet<string> = new Set(['-h', '--help'])
 
 /** Makes `run` accept unquoted patterns, and refuse a command line that it could misread. */
-export function guardCommandWords(command: Command, output: Output): void {
+export function guardCommandWords(command: Command): void {
   const parse = command.parseOptions.bind(command)
   // The parent has removed the global options from the words that the command parses.
   const checkWholeLine = (): void => {
     const { rawArgs } = command.parent as Command & { readonly rawArgs: readonly string[] }
-    checkLateOptions(command, withExpandedInputs(withExpandedInputs(rawArgs, '--in'), '--each'), output)
+    checkLateOptions(command, withExpandedInputs(withExpandedInputs(rawArgs, '--in'), '--each'))
   }
   // `--version` ends the parent's parsing.
   ;(command.parent as unknown as EventEmitter).prependListener('option:version', checkWholeLine)
@@ -47,7 +51,8 @@ function earlierOperands({ parent }: Command, words: readonly string[]): string[
 
 /**
  * Makes `submit` hand the options after its file to the job, as sbatch does. The exceptions are the options in its
- * help, which it reads anywhere before `--`, and misspellings of them, which it refuses.
+ * help, which it reads anywhere before `--`, and misspellings of them, which it refuses. Without `--`, the first job
+ * option after the file becomes `lateOption`, for `checkLateOption`.
  */
 export function passArgumentsThrough(command: Command, output: Output): void {
   const parse = command.parseOptions.bind(command)
@@ -56,7 +61,7 @@ export function passArgumentsThrough(command: Command, output: Output): void {
     const earlierCount = operands.length
     const own: string[] = []
     const rest = [...words]
-    let isMixed = false
+    let hasJobFlags = false
     for (let word; (word = rest.shift()) !== undefined && word !== '--';) {
       const flag = word.replace(/=.*/s, '')
       const option = command.options.find(({ short, long }) => flag === short || flag === long)
@@ -65,17 +70,29 @@ export function passArgumentsThrough(command: Command, output: Output): void {
       const isOwn =
         isFlag && (!isAfterFile || HELP_FLAGS.has(flag) || (option?.hidden === false && !SCRIPT_FLAGS.has(flag)))
       if (isFlag && !isOwn && !option) refuseTypo(flag, command)
-      isMixed ||= isFlag && isAfterFile && (!isOwn || option?.helpGroupHeading !== undefined)
+      hasJobFlags ||= isFlag && !isOwn
+      if (isOwn && isAfterFile && option?.helpGroupHeading !== undefined && !words.includes('--'))
+        command.setOptionValue('lateOption', command.getOptionValue('lateOption') ?? flag)
       if (isOwn) own.push(word, ...rest.splice(0, option?.required && flag === word ? 1 : 0))
       else operands.push(word)
     }
-    if (isMixed && operands.length > 1)
+    if (hasJobFlags)
       output.progress(
         `arguments for the job: ${[...operands.slice(1), ...rest].join(' ')} (roost reads its own options anywhere before \`--\`)`,
         'warning',
       )
     return { ...parse(own), operands: [...operands.slice(earlierCount), ...rest] }
   }
+}
+
+/** Throws `USAGE` if an option after the job's file may be meant for the job, because that takes arguments. */
+export function checkLateOption(flag: string, file: string, job: JobText, args: readonly string[]): void {
+  const text = job.script?.text
+  const readsArguments = text !== undefined && (!SHELL_LINE.test(text) || ARGUMENT_USE.test(text))
+  if (readsArguments || (args.length > 0 && !job.hasUsedArguments))
+    throw new RoostError('USAGE', `${flag} could be an option of roost or of ${file}`, {
+      hint: "put roost's options before the file, and the job's after `--`",
+    })
 }
 
 /** Throws for `--dryrun`, but not for `--model`: a typo rarely changes the first two letters, or the length by much. */

@@ -115,7 +115,7 @@ export function registerRun(program: Command, context: CommandContext): void {
       await (await import('./run.ts')).run(context, words, options)
     })
   addJobOptions(run)
-  guardCommandWords(run, context.output)
+  guardCommandWords(run)
 }
 
 function registerRerun(program: Command, context: CommandContext): void {

@@ -16,6 +16,7 @@ import {
 } from '../../client/index.ts'
 import { finishJob, withEarlierResults } from '../results/index.ts'
 import { checkSizes, showJobs, searchKey } from './dry-run.ts'
+import { checkLateOption } from './operands.ts'
 import { planFile, type FileOptions } from './file-plans.ts'
 import { submitAndRemember, type Plan } from './plan.ts'
 import { warnAboutLogins, withLogins } from './staging-options.ts'
@@ -42,12 +43,13 @@ type Announce = (id: string, options: NonNullable<JobText['flags']>) => void | P
 export async function submit(
   home: CommandContext,
   file: string,
-  flags: SubmitOptions = {},
+  { lateOption, ...flags }: SubmitOptions & { readonly lateOption?: string } = {},
   announce: Announce = (id, { parsable }) => home.output.line(parsable ? String(jobNumberOf(id)) : id),
   arrayStatusOf?: (id: string) => Promise<number>,
 ): Promise<void> {
   const { context, planned } = await planInGrid(home, file, flags)
   const jobs = [...planned.keys()]
+  if (lateOption !== undefined) for (const job of jobs) checkLateOption(lateOption, file, job, flags.args ?? [])
   const options = { ...jobs[0]?.flags, ...flags }
   const { key, dryRun } = options
   const ordered = orderJobs(jobs)

@@ -7,6 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { expandItems, listItems } from '../../../aem/client/index.ts'
 import { mpint } from '../../../aem/commands/interactive/ssh/transport.ts'
 import { showJobs } from '../../../aem/commands/launch/dry-run.ts'
+import { checkLateOption } from '../../../aem/commands/launch/operands.ts'
 import { registerLaunch } from '../../../aem/commands/launch/index.ts'
 import { parseJobText, parseJobTexts } from '../../../aem/description/index.ts'
 import {
@@ -262,7 +263,12 @@ describe('the command line', () => {
   test.each([
     ['submit f --dry-run --key k --json', 'f', { dryRun: true, key: 'k' }],
     ['submit -c2 --name n - a', '- a', { cores: 2, name: 'n' }],
-    ['submit f a --model m --output o -i -1 --time=1h', 'f a --model m --output o -i -1', { time: '1h' }],
+    [
+      'submit f a --model m --output o -i -1 --time=1h',
+      'f a --model m --output o -i -1',
+      { time: '1h', lateOption: '--time' },
+    ],
+    ['submit f --time 1h -- a', 'f a', { time: '1h' }],
     ['submit f -- --key k', 'f --key k', {}],
     ['run -it bash', 'bash', { interactive: true, tty: true }],
     ['run -i -- grep -i x', 'grep -i x', { interactive: true }],
@@ -271,23 +277,30 @@ describe('the command line', () => {
     expect(await parse(line)).toEqual([operands, options])
   })
 
+  test.each(['run echo\thello --cores 2', 'run true --json', '--config run run -yc 2 --name n sleep 1'])(
+    '%s is not ambiguous',
+    (line) => expect(parse(line)).resolves.toHaveLength(2),
+  )
+
   test.each([
-    ['run --here sh t.sh --resume --name x', '--resume --name x'],
-    ['run python fit.py --config=c', '--config=c'],
-    ['run ./train --resume', '--resume'],
-    ['run echo\thello --cores 2', undefined],
-    ['run true --json', undefined],
-    ['--config run run -yc 2 --name n sleep 1', undefined],
-    ['run --here -- head -n 1 d', undefined],
-  ])('%s warns that roost took %s', async (line, taken) => {
-    const notes: string[] = []
-    await parse(line, notes)
-    expect(notes).toEqual(taken ? [expect.stringContaining(`took \`${taken}\``)] : [])
+    ['#!/bin/sh\nfit "$@"', [], true],
+    ['#!/usr/bin/env python3\nmain()', [], true],
+    ['run: fit', ['a'], true],
+    ["#!/bin/bash\n# costs $5\nfit | awk '{print $1}'", [], false],
+    ['run: fit', [], false],
+    ['executable = /bin/echo\narguments = $(n)\nqueue\n', ['n=5'], false],
+  ])('an option after the file %j with the arguments %j is ambiguous: %s', (text, args, isAmbiguous) => {
+    const check = (): void => checkLateOption('--name', 'f', parseJobText(text, 'f', undefined, { args }), args)
+    if (isAmbiguous) expect(check).toThrow('--name could be an option of roost or of f')
+    else expect(check).not.toThrow()
   })
 
   test.each([
     ['submit f --dryrun', 'unknown option'],
     ['run grep -i x', 'could be'],
+    ['run --here sh t.sh --resume --name x', '--resume could be'],
+    ['run python fit.py --config=c', '--config=c could be'],
+    ['run ./train --resume', '--resume could be'],
     ['run -c 1 mkdir -p x', 'could be'],
     ['run head -n 1 d', '-n 1 could be'],
     ['run --here head -n1 d', '-n1 could be'],
