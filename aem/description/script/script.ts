@@ -8,7 +8,7 @@ import { adaptActivation, noteActivation, type ActivatedScript } from './activat
 import { setBatchJob } from './batch-job.ts'
 import { combine, stageStreams, type Batch } from './batch.ts'
 import { directivesIn, noteInactiveDirectives, type Directive } from './directives.ts'
-import { findDialect, noteIgnoredDialects, readDialect, type DialectJob } from './dialects/index.ts'
+import { findDialect, linesOf, noteIgnoredDialects, readDialect, type DialectJob } from './dialects/index.ts'
 import { setLauncher } from './launcher.ts'
 import { nextflowsNoRequeue, restartableTask } from './nextflow-task.ts'
 import { readPerNodeSbatch } from './per-node.ts'
@@ -24,6 +24,8 @@ const WHOLE: Origin = { line: 1, column: 1, name: 'script' }
  */
 export function parseScript(source: string, file: string, invocation: ReadOptions = {}): readonly JobText[] {
   const { above } = directivesIn(source)
+  const [late] = linesOf(source, { name: '#ROOST', prefix: /^#ROOST(?=\s+[\w-]+:)/ }).below
+  if (late) throw new Draft({ file, text: source }).fault(late.origin, 'move this line above the first command')
   const own = above.filter(({ kind }) => kind === 'ROOST')
   const native = own.length > 0 ? parseDirectives(own, { file, text: source }, invocation) : undefined
   const script = { source, file, invocation, native }

@@ -45,6 +45,11 @@ describe('a script', () => {
     expect(job.notes).toEqual([])
   })
 
+  test('refuses a #ROOST line after the first command, except in a script that it writes', () => {
+    expect(errorOf('#!/bin/sh', 'set -e', '#ROOST isolate: true').message).toMatch(/job.sh:3:.*above the first command/)
+    expect(read('#!/bin/sh', 'cat <<END', '#ROOST isolate: true', 'END').description.isolate).toBeUndefined()
+  })
+
   test('warns about directives after the first command', () => {
     const job = read('#!/bin/sh', 'date', '#SBATCH --no-such-option')
     expect(job.notes).toEqual(['dir/job.sh:3:8: #SBATCH: ignored because it comes after the first command'])

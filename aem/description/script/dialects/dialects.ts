@@ -64,7 +64,10 @@ export function noteIgnoredDialects(text: string, draft: Draft, used?: Dialect):
  * Splits a system's directives into those before and after the first command. Skips here-documents and strings that
  * span lines, with which a script writes other scripts.
  */
-function linesOf(text: string, { name, prefix }: Pick<Dialect, 'name' | 'prefix'>): { above: Line[]; below: Line[] } {
+export function linesOf(
+  text: string,
+  { name, prefix }: Pick<Dialect, 'name' | 'prefix'>,
+): { above: Line[]; below: Line[] } {
   const found = { above: [] as Line[], below: [] as Line[] }
   const lines = text.split(/\r?\n/)
   if (!lines.some((line) => prefix.test(line))) return found

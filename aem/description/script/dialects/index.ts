@@ -1,1 +1,8 @@
-export { findDialect, hasDialectDirectives, noteIgnoredDialects, readDialect, type DialectJob } from './dialects.ts'
+export {
+  findDialect,
+  linesOf,
+  hasDialectDirectives,
+  noteIgnoredDialects,
+  readDialect,
+  type DialectJob,
+} from './dialects.ts'
