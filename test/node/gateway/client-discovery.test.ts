@@ -100,3 +100,11 @@ test.each<[Fault, object]>([
   faults.clear()
   expect(await client.gateway()).toBe(own)
 })
+
+test('never uses a network-booted node, although it is preferred', async () => {
+  const client = start(undefined, undefined, { isNetworkBooted: (peer: string) => peer === own })
+  expect(await client.gateway()).toBe(inviter)
+  client.introduce({ peer: own, addresses: [] })
+  await vi.advanceTimersByTimeAsync(FRESH_MS)
+  expect(await client.gateway()).toBe(inviter)
+})
