@@ -1,6 +1,7 @@
 /** Obeys Poetry's lock file, lists the packages in uv's, and names the lock files that no build reads. */
 import { existsSync, globSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { RoostError } from '../../overlay/index.ts'
 import { defaultSetting, listSetting } from './build-settings.ts'
 import { textsAt, valuesAt } from './documents.ts'
 import { holdsOnLinux } from './requirement-line.ts'
@@ -17,6 +18,12 @@ const IGNORED_LOCKS = [
   'conda-lock.y{a,}ml',
   'conda-*.lock',
   'pylock{,.*}.toml',
+]
+
+/** The unsupported lock files that are made from a file of this name, and so hold the project's true versions. */
+const OWN_LOCKS: readonly (readonly [main: RegExp, lock: RegExp])[] = [
+  [/^pyproject\.toml$/, /^(?:pdm|pixi|pylock)\./],
+  [/^environment\.ya?ml$/, /^conda-/],
 ]
 
 export interface PoetryLock {
@@ -89,14 +96,23 @@ export function uvLockPins(lock: unknown): string[] {
   return [...reached].map((one) => `${textAt(one, 'name')}==${textAt(one, 'version')}`)
 }
 
-/** Warns about each lock file beside the main file, apart from those in `obeyed`. */
+/** Warns about each lock file beside the main file, apart from those in `obeyed`. Throws if it is that file's only lock. */
 export function ignoredLockNotes(main: string, obeyed: readonly string[]): string[] {
   const directory = dirname(main)
-  return globSync(IGNORED_LOCKS, { cwd: directory })
+  const ignored = globSync(IGNORED_LOCKS, { cwd: directory })
     .filter((name) => !obeyed.includes(name) && name !== basename(main) && existsSync(join(directory, name)))
     .toSorted()
-    .map(
-      (name) =>
-        `${name} is ignored, so nodes resolve ${basename(main)} by themselves; for its versions, install it here and use --env-from active`,
+  const own = ignored.find((name) => OWN_LOCKS.some(([file, lock]) => file.test(basename(main)) && lock.test(name)))
+  if (own !== undefined && obeyed.length === 0)
+    throw new RoostError(
+      'JOB_FIELD_UNSUPPORTED',
+      `env-from: nodes cannot install the versions in ${join(directory, own)}`,
+      {
+        hint: `install them here and use --env-from active; for any versions, use a copy of ${basename(main)} in another directory`,
+      },
     )
+  return ignored.map(
+    (name) =>
+      `${name} is ignored, so nodes resolve ${basename(main)} by themselves; for its versions, install it here and use --env-from active`,
+  )
 }

@@ -71,9 +71,15 @@ test('obeys poetry.lock, and names what it cannot pin', async () => {
 
 test.each([
   ['pyproject.toml', '[project]', 'pixi.lock'],
+  ['pyproject.toml', '[project]', 'pdm.lock'],
+  ['environment.yml', 'dependencies: [a]', 'conda-lock.yml'],
+])('%s (%j) is refused beside %s', (main, text, lock) =>
+  expect(buildOf({ [main]: text, [lock]: '' })).rejects.toThrow(new RegExp(`cannot install the versions in .*${lock}`)),
+)
+
+test.each([
   ['requirements.txt', 'a', 'Pipfile.lock'],
   ['requirements.txt', 'a', 'poetry.lock'],
-  ['environment.yml', 'dependencies: [a]', 'conda-lock.yml'],
 ])('%s (%j) warns about %s', async (main, text, lock) => {
   expect((await buildOf({ [main]: text, [lock]: '' })).notes).toEqual([expect.stringContaining(`${lock} is ignored`)])
 })
