@@ -14,7 +14,7 @@ export interface PinnedImage {
   readonly container: string
   /** The OCI names of the architectures that the image runs on. Empty if it does not say. */
   readonly architectures: readonly string[]
-  /** The login that nodes need. Absent if the registry serves the image without one. */
+  /** The login that nodes need. Absent for a public image, even if a rate limit made this machine log in. */
   readonly login?: RegistryLogin | undefined
 }
 
@@ -41,7 +41,7 @@ export async function pinImage(container: string, { env, ...options }: PinOption
   let savedLogin: Promise<RegistryLogin | undefined> | undefined
   const findLogin = async (): Promise<RegistryLogin | undefined> =>
     env && (savedLogin ??= findDockerLogin(reference.registry, env))
-  const attempt = async (login?: RegistryLogin): Promise<PinnedImage> => {
+  const attempt = async (login?: RegistryLogin, isPrivate = false): Promise<PinnedImage> => {
     const client = new RegistryClient(reference, {
       ...options,
       login,
@@ -50,12 +50,13 @@ export async function pinImage(container: string, { env, ...options }: PinOption
       retry: RETRY,
     })
     try {
-      return { ...(await resolve(client, reference)), login: client.login }
+      return { ...(await resolve(client, reference)), login: isPrivate ? login : undefined }
     } catch (cause) {
       if (!(cause instanceof DownloadError)) throw cause
-      const isRefused = [...REFUSALS, RATE_LIMITED].includes(cause.response?.statusCode)
+      const status = cause.response?.statusCode
+      const isRefused = [...REFUSALS, RATE_LIMITED].includes(status)
       const saved = isRefused && !client.login ? await findLogin() : undefined
-      if (saved) return await attempt(saved)
+      if (saved) return await attempt(saved, status !== RATE_LIMITED)
       const { why, hint } = await explain(cause, {
         client,
         reference,
