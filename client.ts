@@ -210,12 +210,12 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
       const submitNode = (): Promise<string> =>
         (chosen ??= fetchStatus(fetch).then((status) => fetchSubmitNode(fetch, status)))
       const resumesJobs = async (): Promise<boolean> => settings.resume === true
-      const reply = await submitJob(
+      const { warnings, ...reply } = await submitJob(
         { ...context, submitNode, resumesJobs, stateDir: stateDirOf(process.env, selected) },
         { raw: description, directory, yes, fresh, volumes, secrets },
       )
       // The first release returned the reply, so the handle has its fields.
-      return Object.assign(new JobHandle(api, reply.id, { warnings: reply.lacks?.split('\n') ?? [] }), reply)
+      return Object.assign(new JobHandle(api, reply.id, { warnings }), reply)
     },
     wish: async (what, id, more = {}) => {
       if (byToken) return api.json(`/aem/jobs/${id}/${what}`, { body: more })

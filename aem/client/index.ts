@@ -18,6 +18,7 @@ export {
   unitOutput,
   type UnitName,
 } from './job-api.ts'
+export { leftOutNotes, type LeftOut } from './left-out.ts'
 export { checkInputs, INPUT_BYTES_MAX, withFolder, type InputSource } from './job-inputs.ts'
 export { reportInterruptions } from './interruptions.ts'
 export { fetchNode, fetchNodes, loadNames, loadNodeNamer, type Names, fetchPause } from './nodes.ts'
@@ -33,6 +34,7 @@ export {
   signJob,
   submitDescription,
   submitFromDirectory,
+  type SubmittedJob,
   unreadable,
   warnIfUnderReplicated,
   type Submittable,

@@ -55,7 +55,7 @@ export async function expandItems(raw: JobFields, directory: string, known?: Ite
   }
   const cells = commands === undefined ? items.flatMap((item) => cellsOf(item, columns)) : []
   const present = [...new Set(cells.flatMap((cell) => nameIn(directory, cell) ?? []))]
-    .map((name) => ({ name, file: resolve(directory, name), isItem: true }))
+    .map((name) => ({ name, file: resolve(directory, name), isItem: true, isImplied: true }))
     .filter(({ file }) => existsSync(file))
   if (ownInput && present.length === 0)
     throw new RoostError('USAGE', `no item names a file in ${directory}, so no element has an input of its own`, {

@@ -43,7 +43,7 @@ export async function withEnvironmentFiles<Result>(
   for (const note of files.notes) output?.progress(note, 'warning')
   const directory = await mkdtemp(join(tmpdir(), 'roost-environment-'))
   try {
-    const job = isCaptured ? await withEditables(given, files, directory) : given
+    const job = isCaptured ? await withEditables(given, files, directory, output) : given
     const [file, hash] = [join(directory, ENVIRONMENT_ARCHIVE), createHash('sha256')]
     await writeFile(file, archiveOf(files))
     await pipeline(createReadStream(file), hash)
@@ -98,10 +98,13 @@ async function withEditables(
   job: Submittable,
   { editables }: CapturedEnvironment,
   temporary: string,
+  output: Output | undefined,
 ): Promise<Submittable> {
   const { stage } = readDescription(job.raw)
   const folder = stage.here ? resolve(stage.directory ?? job.directory ?? '.') : undefined
-  const added = (await Promise.all(editables.map((editable) => editableInputs(editable, folder)))).flat()
+  const notes: string[] = []
+  const added = (await Promise.all(editables.map((editable) => editableInputs(editable, folder, notes)))).flat()
+  for (const note of notes) output?.progress(note, 'warning')
   const inputs = [...job.inputs, ...added]
   if (stage.here || added.length === 0) return { ...job, inputs }
   // A directory among the inputs makes them travel as a snapshot, whose files `stage.in` need not list.

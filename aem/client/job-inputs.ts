@@ -10,6 +10,7 @@ import {
   type JobFields,
 } from '../protocol/index.ts'
 import type { FolderContext } from './folder/index.ts'
+import type { LeftOut } from './left-out.ts'
 import type { TypedCommand } from './unsent.ts'
 import { bashSyntaxNote } from './bash-syntax.ts'
 
@@ -32,6 +33,8 @@ export interface InputSource {
   readonly inline?: true
   /** Whether an item of `each` names the file. */
   readonly isItem?: boolean
+  /** Whether the user did not name this very file. If it is a credential, it then stays behind. */
+  readonly isImplied?: boolean
 }
 
 export interface JobWithInputs {
@@ -45,6 +48,8 @@ export interface JobWithInputs {
   readonly fresh?: boolean | undefined
   /** The paths of those that were sent. `withFolder` sets it. */
   readonly sentResults?: ReadonlySet<string>
+  /** What stayed behind although the job may need it. `withFolder` sets it. */
+  readonly leftOut?: LeftOut | undefined
   /** An idempotency key: the same job with the same key is only created once. */
   readonly key?: string
   /** Stands in for the snapshot when jobs with one key are compared. `withFolder` sets it. */
@@ -109,6 +114,7 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
   const commit = stage.here ? gitCommitOf(directory) : undefined
   const sentResults = new Set<string>()
   let contentDigest: string | undefined
+  let leftOut: LeftOut | undefined
   const added = await (isDryRun ? previewFolder : sendFolder)(context, {
     raw,
     description,
@@ -117,6 +123,7 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
     yes: job.yes === true,
     fresh: job.fresh === true,
     sentResults,
+    onLeftOut: (found) => (leftOut = found),
     onDigest: job.key === undefined ? undefined : (digest) => (contentDigest = digest),
   })
   const fields = { ...(raw['stage'] as JobFields), ...shortenedNames(description, inline) }
@@ -127,6 +134,7 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
     commit: await commit,
     sentResults,
     contentDigest,
+    leftOut,
   }
 }
 

@@ -33,6 +33,7 @@ import type { Submitted } from '../service/index.ts'
 import { earlySignalNote, lowLimitNote, queueLimitNotes } from './early-ends.ts'
 import { requestJson } from './job-api.ts'
 import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } from './job-inputs.ts'
+import { leftOutNotes, type LeftOut } from './left-out.ts'
 import { encodeStatement } from './statement.ts'
 import { encodeSecrets, type JobSecrets, type RegistryLogin } from '../secrets/index.ts'
 import { mapForSite } from './mappings.ts'
@@ -63,11 +64,14 @@ export interface Submittable extends JobWithInputs {
   readonly kind?: 'job' | 'reservation'
 }
 
+/** The daemon's reply, and what the client did not send. */
+export type SubmittedJob = Submitted & { readonly leftOut?: LeftOut }
+
 /** Submits a job from the CLI, updates `@last` and prints any warning. Resolves once the job is stored. */
 export async function submitDescription(
   context: CommandContext,
   { kind = 'job', ...job }: Submittable,
-): Promise<Submitted> {
+): Promise<SubmittedJob> {
   const submitted = await submitJob(context, job)
   context.last.set(kind, submitted.id)
   if (submitted.lacks !== undefined) context.output.progress(inLocalTime(submitted.lacks), 'warning')
@@ -75,7 +79,7 @@ export async function submitDescription(
 }
 
 /** Signs and sends a job with its input files and volume grants. Both the CLI and the client library submit through this. */
-async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'>): Promise<Submitted> {
+async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'>): Promise<SubmittedJob> {
   const job = { ...given, raw: withSafeName(await withAccessList(context, await withQueue(context, given.raw))) }
   const description = readDescription(job.raw)
   const { container, envFrom } = description
@@ -127,23 +131,27 @@ export function requireSelfContained(
     throw malformedJob(['stage'], 'only `roost submit` can send local files')
 }
 
-async function sendJob(context: SubmitContext, job: Submittable): Promise<Submitted> {
-  const { statement, files } = await signJob(context, await withFolder(context, job))
-  return requestJson<Submitted>(context, '/jobs', { method: 'POST', ...contentOf(encodeStatement(statement), files) })
+async function sendJob(context: SubmitContext, given: Submittable): Promise<SubmittedJob> {
+  const job = await withFolder(context, given)
+  const { statement, files } = await signJob(context, job)
+  const content = contentOf(encodeStatement(statement), files)
+  const submitted = await requestJson<Submitted>(context, '/jobs', { method: 'POST', ...content })
+  return { ...submitted, ...(job.leftOut && { leftOut: job.leftOut }) }
 }
 
 /** Submits a job for the client library. Its `stage.in` paths are relative to the submit directory. */
 export async function submitFromDirectory(
   context: SubmitContext,
   job: Omit<Submittable, 'kind' | 'inputs'>,
-): Promise<Submitted> {
+): Promise<Submitted & { readonly warnings: readonly string[] }> {
   const raw = await mapForSite(context, job.raw)
   const description = readDescription(raw)
-  return submitJob(context, {
+  const { leftOut, ...submitted } = await submitJob(context, {
     ...job,
     raw,
     inputs: inputsOf(description, description.stage.directory ?? job.directory ?? '.'),
   })
+  return { ...submitted, warnings: [...leftOutNotes(leftOut), ...(submitted.lacks?.split('\n') ?? [])] }
 }
 
 /** Reads a job's input files and signs its submission, without sending it. */

@@ -2,7 +2,7 @@ import { existsSync, opendirSync, readFileSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { basename, dirname, join, matchesGlob, relative, resolve } from 'node:path'
 import { isWithin } from '../data/disk/index.ts'
-import { isIgnoredIn } from '../data/folders/scan/index.ts'
+import { ignoredIn } from '../data/folders/scan/index.ts'
 import { activePrefix, isInPlace, isSystemDirectory, type JobDescription } from '../protocol/index.ts'
 
 /** A job's command as the user wrote it. */
@@ -47,7 +47,8 @@ export function unsentNotes(
   const meant = missing.filter(
     (path) => (job.stage.here || !written.has(path)) && !(activates && servesActivation(path, activates)),
   )
-  for (const [reason, paths] of Map.groupBy(meant, (path) => whyMissing(path, job, directory))) {
+  const isIgnored = ignoredIn(directory)
+  for (const [reason, paths] of Map.groupBy(meant, (path) => whyMissing(path, job, directory, isIgnored))) {
     const names = paths
       .slice(0, PATHS_SHOWN_MAX)
       .map((path) => (isWithin(path, directory) ? relative(directory, path) : path))
@@ -61,13 +62,18 @@ function servesActivation(path: string, activates: string): boolean {
   return activates.includes(`:${path}`) || /\/(activate|conda\.sh)$/.test(path) || existsSync(join(path, 'conda-meta'))
 }
 
-function whyMissing(path: string, { stage, container }: JobDescription, directory: string): string | undefined {
+function whyMissing(
+  path: string,
+  { stage, container }: JobDescription,
+  directory: string,
+  isIgnored: (path: string) => boolean,
+): string | undefined {
   const isInside = isWithin(path, directory)
   if (!stage.here)
     return isInside && !container && statSync(path).isFile()
       ? 'files that the job names but will not have (add --here or --in PATH)'
       : undefined
-  if (isInside ? !isIgnoredIn(directory, path) : !isPersonal(path)) return undefined
+  if (isInside ? !isIgnored(path) : !isPersonal(path)) return undefined
   if (
     basename(dirname(path)) === 'bin' &&
     ['pyvenv.cfg', 'conda-meta'].some((name) => existsSync(join(path, '../..', name)))

@@ -46,7 +46,8 @@ export async function collectEnvironmentFiles(main: string): Promise<Environment
   const collector = new Collector(dirname(main))
   try {
     collector.addMain(main)
-    for (const directory of collector.packages) for (const file of await listSources(directory)) collector.addFile(file)
+    for (const directory of collector.packages)
+      for (const file of await listSources(directory, collector.notes)) collector.addFile(file)
   } catch (cause) {
     throw unreadableError(cause, main)
   }
@@ -269,9 +270,13 @@ function readText(file: string): string {
   return new TextDecoder(encoding).decode(bytes).replaceAll(/\r\n?/g, '\n')
 }
 
-/** Returns the absolute paths of a local package's source files, under the ignore rules of a job's folder. */
-export async function listSources(directory: string): Promise<string[]> {
-  const { entries, outwardLinks } = await selectFiles([{ name: '.', file: directory }])
+/** Returns the absolute paths of a local package's source files, under the ignore rules of a job's folder. Adds to `notes`. */
+export async function listSources(directory: string, notes: string[]): Promise<string[]> {
+  const { entries, outwardLinks, credentials } = await selectFiles([{ name: '.', file: directory }])
+  if (credentials.length > 0)
+    notes.push(
+      `not sent with the package ${directory} (credentials): ${credentials.join(', ')}; if it needs one, add !FILE to its .roostignore`,
+    )
   const paths = entries.map(({ path }) => path).filter((path) => !GENERATED.test(path) && !outwardLinks.includes(path))
   const environments = paths.filter((path) => path.endsWith('/pyvenv.cfg')).map((path) => `${dirname(path)}/`)
   return paths.filter((path) => !environments.some((one) => path.startsWith(one))).map((path) => join(directory, path))

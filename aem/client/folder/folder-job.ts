@@ -1,6 +1,7 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import type { LocalInput } from '../../data/folders/scan/index.ts'
 import type { JobDescription, JobFields } from '../../protocol/index.ts'
+import type { LeftOut } from '../left-out.ts'
 
 /** What sending a folder needs from its caller. The client library has no `output`, and is never prompted. */
 export type FolderContext = Pick<CommandContext, 'fetch' | 'node' | 'submitNode' | 'sign' | 'stateDir'> &
@@ -19,6 +20,8 @@ export interface FolderJob {
   readonly fresh: boolean
   /** Receives the path of each of those that is sent. */
   readonly sentResults: Set<string>
+  /** Receives what stays behind although the job may need it, if there is any. */
+  readonly onLeftOut: (leftOut: LeftOut) => void
   /** Receives the `contentDigestOf` the files, if they are sent as a snapshot. */
   readonly onDigest?: ((digest: string) => void) | undefined
 }

@@ -1,4 +1,5 @@
 import { runProgram } from '../../../lib/common/index.ts'
+import { gitEnvironment } from '../../data/folders/scan/index.ts'
 
 /** How long a submission waits for Git. */
 const TIMEOUT_MS = 5_000
@@ -7,7 +8,7 @@ const TIMEOUT_MS = 5_000
 export async function gitCommitOf(directory: string): Promise<string | undefined> {
   const settings = ['--no-optional-locks', '-c', 'core.fsmonitor=false', '-C', directory]
   const status = ['status', '--porcelain=v2', '--branch', '--untracked-files=no']
-  const { stdout } = await runProgram('git', [...settings, ...status], { timeoutMs: TIMEOUT_MS })
+  const { stdout } = await runProgram('git', [...settings, ...status], { timeoutMs: TIMEOUT_MS, env: gitEnvironment() })
   const commit = /^# branch\.oid ([0-9a-f]+)$/m.exec(stdout)?.[1]
   return commit && (/^[12u] /m.test(stdout) ? `${commit}-dirty` : commit)
 }

@@ -3,20 +3,48 @@ import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
 import { isWithin } from '../../data/disk/index.ts'
 import { diskPath, parentOf, type Entry } from '../../data/folders/index.ts'
-import { selectFiles, type EarlierResults, type LocalInput, type Selection } from '../../data/folders/scan/index.ts'
+import {
+  selectFiles,
+  settleDirectories,
+  type EarlierResults,
+  type HashCache,
+  type LocalInput,
+  type Selection,
+  type SelectOptions,
+  type SettledSelection,
+} from '../../data/folders/scan/index.ts'
 import { Journal } from '../../data/results/index.ts'
 import type { FolderContext, FolderJob } from './folder-job.ts'
 
 /** Lists a job's inputs. In its folder, that includes what earlier jobs wrote, even if Git ignores it. */
 export async function selectJobFiles(
-  { stateDir, signal, output }: FolderContext,
+  context: FolderContext,
   job: FolderJob,
   inputs: readonly LocalInput[],
+  cache: HashCache,
   onProgress: (entriesCount: number) => void = () => {},
+): Promise<SettledSelection> {
+  const options: SelectOptions = { signal: context.signal, onProgress, isCleared: (file) => cache.knows(file) }
+  const journal = job.description.stage.here ? new Journal(context.stateDir, job.directory) : undefined
+  const selection = await (journal
+    ? selectWithResults(context, job, inputs, journal, options)
+    : selectFiles(inputs, options))
+  return settleDirectories(selection, {
+    folder: job.directory,
+    named: new Set(inputs.map(({ name }) => name)),
+    reserved: reservedPathsOf(job),
+    isResult: (path, stats) => journal?.includes(path, stats) ?? false,
+  })
+}
+
+async function selectWithResults(
+  { output }: FolderContext,
+  job: FolderJob,
+  inputs: readonly LocalInput[],
+  journal: Journal,
+  options: SelectOptions,
 ): Promise<Selection> {
   const { stage } = job.description
-  if (!stage.here) return selectFiles(inputs, { signal, onProgress })
-  const journal = new Journal(stateDir, job.directory)
   const [named, reserved] = [new Set([...stage.in, ...inputs.map(({ name }) => name)]), reservedPathsOf(job)]
   const isTaken = (path: string): boolean => named.has(path) || reserved.some((other) => isWithin(path, other))
   const earlier: EarlierResults = {
@@ -25,7 +53,7 @@ export async function selectJobFiles(
     isSetAside: (path) => journal.isSetAside(path),
     laterTimesOf: (path, stats) => journal.laterTimesOf(path, stats),
   }
-  const selection = await selectFiles(inputs, { signal, onProgress, earlier })
+  const selection = await selectFiles(inputs, { ...options, earlier })
   for (const { path } of selection.results) job.sentResults.add(path)
   const isResult = ({ type, path }: Selection['entries'][number]): boolean =>
     type === 'file' && !isTaken(path) && journal.recordOf(path) !== undefined
@@ -59,6 +87,6 @@ export function contentDigestOf({ stateDir }: FolderContext, job: FolderJob, ent
 }
 
 /** Returns the paths that a job's downloads and mounts will take. */
-export function reservedPathsOf({ description: { stage, mounts = [] } }: FolderJob): string[] {
+function reservedPathsOf({ description: { stage, mounts = [] } }: FolderJob): string[] {
   return [...(stage.from ?? []).map(({ name }) => name), ...mounts.map(({ directory }) => directory)]
 }

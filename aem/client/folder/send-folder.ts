@@ -18,9 +18,9 @@ import {
   expandInputs,
   HashCache,
   LocalSnapshot,
-  withEmptyDirectories,
   type LocalInput,
   type Selection,
+  type SettledSelection,
 } from '../../data/folders/scan/index.ts'
 import {
   CONTENT_DEFINED_BYTES_MAX,
@@ -33,9 +33,10 @@ import {
 } from '../../data/folders/index.ts'
 import { Journal } from '../../data/results/index.ts'
 import { mergeFields, type JobFields, type Snapshot } from '../../protocol/index.ts'
+import { leftOutNotes } from '../left-out.ts'
 import { callDaemon, type FolderContext, type FolderJob } from './folder-job.ts'
 import { inPlaceFields, mountedFields } from './in-place.ts'
-import { contentDigestOf, reservedPathsOf, selectJobFiles } from './job-files.ts'
+import { contentDigestOf, selectJobFiles } from './job-files.ts'
 
 /** How much new content a submit directory may have before the user is asked. */
 const UNASKED_BYTES_MAX = 1024 ** 3
@@ -76,13 +77,13 @@ export async function sendFolder(context: FolderContext, job: FolderJob): Promis
   }
 }
 
-/** Reports what `sendFolder` would send, without reading any file. Works without a daemon. */
+/** Reports what `sendFolder` would send, without hashing any file. Works without a daemon. */
 export async function previewFolder(context: FolderContext, job: FolderJob): Promise<JobFields | undefined> {
   const mounted = await mountedFields(context, job)
   if (mounted) return mounted
   const inputs = inputsOf(job)
   if (await inPlaceFields(context, job).catch(() => undefined)) return undefined
-  const selection = await selectJobFiles(context, job, inputs)
+  const selection = await selectJobFiles(context, job, inputs, cacheFor(inputs))
   context.output?.progress(`would send ${subjectOf(job)}: ${contentsText(selection)}`)
   const rates = (await fetchLinks(context.fetch).catch(() => [])).map(({ send }) => send)
   const bytes = sizeOf(selection.entries)
@@ -90,7 +91,7 @@ export async function previewFolder(context: FolderContext, job: FolderJob): Pro
     context.output?.progress(
       `a full, uncompressed copy to another machine: ${copyTimeText(estimateCopy(bytes, rates))}`,
     )
-  reportOmissions(context.output, selection)
+  reportOmissions(context.output, job, selection)
   suggestOwnInput(context.output, job, selection)
   return undefined
 }
@@ -116,8 +117,7 @@ class Upload {
     this.#context = context
     this.#job = job
     this.#inputs = inputs
-    const project = inputs.find(({ name }) => name === '.')
-    this.#cache = new HashCache(cacheDirectory(), project?.file ?? inputs.map(({ file }) => file).join('\0'))
+    this.#cache = cacheFor(inputs)
     this.#line = context.output && new ProgressLine(context.output)
     // Inputs that the user has named are sent whatever their size.
     this.#isSizeAccepted = job.yes || !job.description.stage.here
@@ -146,7 +146,7 @@ class Upload {
     const { signal, output, sign } = this.#context
     const onProgress = (count: number): void => this.#line?.update(() => `listing files: ${count}`)
     const readAtMs = Date.now()
-    const selection = await selectJobFiles(this.#context, this.#job, this.#inputs, onProgress)
+    const selection = await selectJobFiles(this.#context, this.#job, this.#inputs, this.#cache, onProgress)
     // A script that worked once must not stop to ask because of its own results.
     const resultBytes = sizeOf(selection.results)
     const chunking = await this.#chooseChunking(selection, controller)
@@ -161,7 +161,7 @@ class Upload {
       signal,
       onProgress: (bytes) => reading(bytes, unhashedBytes),
     })
-    const snapshot = await local.take(this.#withEmptyDirectories(selection))
+    const snapshot = await local.take(selection)
     const statement = encode(
       await sign(SEND_FOLDER_ACTION, { controller, sha256: snapshot.sha256, ...this.#plan(snapshot) }),
     )
@@ -184,7 +184,7 @@ class Upload {
     this.#line?.end()
     const newContent = this.#sentBytes === 0 ? 'nothing' : sizeText(this.#sentBytes)
     output?.progress(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${newContent} new)`)
-    reportOmissions(output, selection, local.growing)
+    reportOmissions(output, this.#job, selection, local.growing)
     suggestOwnInput(output, this.#job, selection)
     if (this.#job.description.stage.here)
       new Journal(this.#context.stateDir, this.#job.directory).recordUpload(readAtMs)
@@ -211,11 +211,6 @@ class Upload {
     return snapshot.bytes > UNCUT_BYTES_MAX && Buffer.byteLength(job) <= PLANNED_JOB_BYTES_MAX ? { job } : {}
   }
 
-  #withEmptyDirectories(selection: Selection): Selection {
-    const folder = this.#inputs.find(({ name }) => name === '.')?.file
-    return folder === undefined ? selection : withEmptyDirectories(selection, folder, reservedPathsOf(this.#job))
-  }
-
   async #confirmSize(bytes: number, selection: Selection): Promise<void> {
     if (this.#isSizeAccepted) return
     this.#line?.end()
@@ -236,10 +231,12 @@ class Upload {
   }
 }
 
-/** Returns the directory of the hash cache, following the XDG Base Directory Specification. */
-function cacheDirectory(): string {
+/** Loads the hash cache of a job's inputs, whose place follows the XDG Base Directory Specification. */
+function cacheFor(inputs: readonly LocalInput[]): HashCache {
   const { XDG_CACHE_HOME: cache } = process.env
-  return join(cache?.startsWith('/') ? cache : join(homedir(), '.cache'), 'roost', 'hashes')
+  const directory = join(cache?.startsWith('/') ? cache : join(homedir(), '.cache'), 'roost', 'hashes')
+  const project = inputs.find(({ name }) => name === '.')
+  return new HashCache(directory, project?.file ?? inputs.map(({ file }) => file).join('\0'))
 }
 
 /** Asks before something surprising is sent. Throws `USAGE` without a terminal, and `CANCELLED` if the user declines. */
@@ -266,13 +263,19 @@ function homeConcern(path: string): string | undefined {
 }
 
 /** Reports what is sent although it is ignored, what is not sent, and what may not work on another machine. */
-function reportOmissions(output: Output | undefined, selection: Selection, growing: readonly string[] = []): void {
+function reportOmissions(
+  output: Output | undefined,
+  job: FolderJob,
+  selection: SettledSelection,
+  growing: readonly string[] = [],
+): void {
   if (selection.results.some(({ type }) => type === 'file'))
     output?.progress(
       `including ignored results of earlier jobs: ${contentsText({ entries: selection.results })}; leave them out with --fresh or .roostignore`,
     )
   const notes: readonly [string, readonly string[]][] = [
     ['not sent (.gitignore, .roostignore)', selection.ignored],
+    ['cannot run git, so ignored files are not sent even if it tracks them', selection.unreadRepositories],
     ["not sent (roost's own keys and data)", selection.withheld],
     ['not sent (sockets, pipes and devices)', selection.special],
     ['links that point outside the folder (add --in LINK to send the target)', selection.outwardLinks],
@@ -283,6 +286,9 @@ function reportOmissions(output: Output | undefined, selection: Selection, growi
     const more = names.length > shown.length ? ` and ${names.length - shown.length} more` : ''
     if (names.length > 0) output?.progress(`${label}: ${shown.sort().join(', ')}${more}`, 'warning')
   }
+  const leftOut = { directories: selection.dataDirectories, credentials: selection.credentials }
+  for (const note of leftOutNotes(leftOut)) output?.progress(note, 'warning')
+  if (leftOut.directories.length + leftOut.credentials.length > 0) job.onLeftOut(leftOut)
 }
 
 function suggestOwnInput(output: Output | undefined, { description, inputs }: FolderJob, { entries }: Selection): void {

@@ -4,7 +4,7 @@ import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { elementCountOf, readDescription, type JobDescription } from '../../protocol/index.ts'
 import { sendJobAction, shortId } from '../../client/index.ts'
 import { prepareAttachment } from '../interactive/index.ts'
-import { awaitBackups, bringBack, watchJob } from '../results/index.ts'
+import { awaitBackups, bringBack, warnOfLikelyCauses, watchJob } from '../results/index.ts'
 import type { ItemProgress } from './item-progress.ts'
 import { submitPlan, type Plan } from './plan.ts'
 
@@ -26,7 +26,7 @@ export async function runInForeground(
   const { interactive, array, nodes, stage } = description
   const attachment = interactive && (await prepareAttachment(context, interactive, plan.page))
   using streams = new OutputGuard()
-  const { id } = await submitPlan(context, plan)
+  const { id, leftOut } = await submitPlan(context, plan)
   context.output.progress(`job ${id}`)
   const progress = await progressOf(context, description, plan)
   const watching = progress ? { ...context, output: progress.output } : context
@@ -64,12 +64,14 @@ export async function runInForeground(
       progress?.close()
     })
   const { state, exitCode, reason, readError } = ended
+  warnOfLikelyCauses(context, id, state)
   const [back] = await Promise.all([stage.here && bringBack(context, id), array && awaitBackups(context, id)])
   context.output.document({
     id,
     state,
     exitCode,
     reason,
+    ...(leftOut && { leftOut }),
     ...back?.report,
     ...(progress && { failed: progress.failed }),
   })

@@ -12,13 +12,13 @@ import {
   type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
-import type { Submitted } from '../../service/index.ts'
 import {
   shortId,
   submitDescription,
   warnIfUnderReplicated,
   withReservation,
   type Submittable,
+  type SubmittedJob,
 } from '../../client/index.ts'
 import type { JobOptions } from '../job-options.ts'
 import { readHistory, writeHistory } from '../history.ts'
@@ -61,7 +61,7 @@ export function checked(plan: Plan): Plan {
   return plan
 }
 
-export async function submitPlan(context: CommandContext, plan: Plan): Promise<Submitted> {
+export async function submitPlan(context: CommandContext, plan: Plan): Promise<SubmittedJob> {
   const submitted = await submitAndRemember(context, {
     ...plan,
     raw: (await withReservation(context, plan.raw)) as JobFields,
@@ -78,7 +78,7 @@ export async function submitDetached(context: CommandContext, plan: Plan): Promi
 }
 
 /** Submits a job, and notes what `roost rerun` needs: its recipe, or else a digest of what was signed. */
-export async function submitAndRemember(context: CommandContext, plan: Plan): Promise<Submitted> {
+export async function submitAndRemember(context: CommandContext, plan: Plan): Promise<SubmittedJob> {
   for (const note of strayPlaceholderNotes(plan.raw)) context.output.progress(note, 'warning')
   await warnOfFailedDependencies(context, plan)
   let digest: string | undefined
@@ -93,6 +93,7 @@ export async function submitAndRemember(context: CommandContext, plan: Plan): Pr
   })
   if (plan.recipe) writeHistory(context, submitted.id, { ...plan.recipe, variables })
   else writeHistory(context, `${submitted.id}.signed`, digest)
+  if (submitted.leftOut) writeHistory(context, `${submitted.id}.left-out`, submitted.leftOut)
   if (plan.repeats) recordRerun(context, submitted.id, plan.repeats)
   return submitted
 }

@@ -131,9 +131,15 @@ async function warnOfUnsent(
   changed: readonly Fetched[],
 ): Promise<void> {
   const earlier = job.fresh ? undefined : journal
-  const { ignored } = await selectFiles([{ name: '.', file: journal.directory }], { earlier, signal })
+  const { ignored, credentials } = await selectFiles([{ name: '.', file: journal.directory }], {
+    earlier,
+    signal,
+    isCleared: () => true,
+  })
   const isNamed = (path: string): boolean => job.inputs.some(({ name }) => isWithin(path, name))
-  const unsent = new Set(ignored.map((path) => path.replace(/\/$/, '')).filter((path) => !isNamed(path)))
+  const unsent = new Set(
+    [...ignored, ...credentials].map((path) => path.replace(/\/$/, '')).filter((path) => !isNamed(path)),
+  )
   for (const { id, entries = [] } of changed) {
     const names = new Set<string>()
     for (const entry of entries.filter(({ type }) => type === 'file' || type === 'link')) {

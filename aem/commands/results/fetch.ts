@@ -3,7 +3,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { barText, ProgressLine } from '../../../lib/terminal/index.ts'
 import { diskError, missingOutputs } from '../../data/disk/index.ts'
-import { isIgnoredIn } from '../../data/folders/scan/index.ts'
+import { ignoredIn } from '../../data/folders/scan/index.ts'
 import { earlierJobFor, parseElementId, submittedIdOf } from '../../protocol/index.ts'
 import {
   DisplacedFiles,
@@ -127,6 +127,7 @@ export async function fetchResults(
   const journal = new Journal(context.stateDir, to)
   const displacedFiles = new DisplacedFiles(context.stateDir)
   displacedFiles.expire()
+  const isIgnored = ignoredIn(journal.directory)
   const merging = new Merge(journal, { ...job, updates: job.updates || updates }, listing.entries, {
     to,
     force,
@@ -137,7 +138,7 @@ export async function fetchResults(
     completedRuns: runsCompletedBy(context, submittedIdOf(plan.id)),
     parallel: plan.folder && { pipeline: pipeline ?? [] },
     suffixOf,
-    isIgnored: (name) => plan.folder !== undefined && isIgnoredIn(journal.directory, join(journal.directory, name)),
+    isIgnored: (name) => plan.folder !== undefined && isIgnored(join(journal.directory, name)),
     suffix: isMerged || updates ? suffixOf(plan.id) : undefined,
     followsLinks: !isMerged && selection?.outputs !== undefined,
   })

@@ -4,6 +4,7 @@ import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { RUN_LABELS, type JobDescription, type JobFields } from '../../protocol/index.ts'
 import { jobEnd, requestJson, shortId, type Submittable } from '../../client/index.ts'
 import type { BringBackOptions, BroughtBack } from './fetch.ts'
+import { warnOfLikelyCauses } from './likely-causes.ts'
 
 /** What the commands that start jobs do about results. The code behind it is loaded only for jobs that need it. */
 
@@ -79,6 +80,7 @@ export async function finishJob(
     })
   })
   const { state, exitCode, reason } = ended
+  warnOfLikelyCauses(context, id, state)
   if (state !== 'done') context.output.progress(`job ${id} ${state}: ${inLocalTime(reason)}`)
   const [back] = await Promise.all([
     fetches ? bringBack(context, id, { checksOutput: true, pipeline }) : undefined,

@@ -4,11 +4,12 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isSafeName } from '../../data/disk/index.ts'
 import { listResults, type ResultEntry, type Selection } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
-import { shortId, unitName } from '../../client/index.ts'
+import { shortId, showJob, unitName } from '../../client/index.ts'
 import { sizeText } from '../../../lib/terminal/index.ts'
 import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
 import { fetchFolder, fetchResults } from './fetch.ts'
+import { leftOutOf, warnOfLikelyCauses } from './likely-causes.ts'
 import { findPlan } from './plan.ts'
 import { FetchReport, filesText, unitFields } from './report.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
@@ -44,6 +45,11 @@ export async function get(
   if (Number.isNaN(options.attempt)) throw new RoostError('USAGE', '--attempt must be a whole number')
   if (options.all && names.length > 0) throw new RoostError('USAGE', 'give either --all or paths, not both')
   const plan = selectUnits(await findPlan(context, name, options.attempt), options)
+  if (plan.hasEnded && leftOutOf(context, plan.id)) {
+    // Results can outlive the job's log, so an unknown state must not keep them from being fetched.
+    const { state } = await showJob(context, plan.id).catch(() => ({ state: 'unknown' }))
+    warnOfLikelyCauses(context, plan.id, state)
+  }
   const selection = selectionOf(plan, names, options)
   const report = new FetchReport(context.output, { printsPaths: true })
   const { to, force, merge, umask } = options

@@ -91,7 +91,11 @@ async function onlySent(
   names: readonly string[],
 ): Promise<string[]> {
   const earlier = fresh ? undefined : journal
-  const { entries } = await selectFiles([{ name: '.', file: journal.directory }], { earlier, signal })
+  const { entries } = await selectFiles([{ name: '.', file: journal.directory }], {
+    earlier,
+    signal,
+    isCleared: () => true,
+  })
   const sent = new Set(entries.map(({ path }) => path))
   return names.filter((path) => sent.has(path) || inputs.some(({ name }) => isWithin(path, name)))
 }

@@ -3,6 +3,7 @@ import { inLocalTime, printableLine } from '../../../lib/terminal/index.ts'
 import { STRAY_FILES_WARNING } from '../../protocol/index.ts'
 import { findJobs, jobEnd, reportInterruptions, shortId } from '../../client/index.ts'
 import { awaitBackups } from './finish.ts'
+import { warnOfLikelyCauses } from './likely-causes.ts'
 import { warnOfUnfetched } from './unfetched.ts'
 
 /** The number of jobs whose interruptions are reported. Each costs a request every few seconds. */
@@ -22,6 +23,7 @@ export async function wait(context: CommandContext, names: readonly string[]): P
       const warn = (text: string): void => context.output.progress(`${shortId(id)}: ${inLocalTime(text)}`, 'warning')
       using _interruptions = at < WATCHED_COUNT_MAX ? reportInterruptions(grid, id, warn) : undefined
       const { state, exitCode, reason } = await jobEnd(grid, job, warn)
+      warnOfLikelyCauses(context, id, state)
       // Of the warnings from before the wait, the job has only the latest.
       if (job.warning && !job.warning.text.includes(STRAY_FILES_WARNING)) await warnOfUnfetched(grid, id)
       await awaitBackups(grid, id)

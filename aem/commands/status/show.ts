@@ -29,7 +29,7 @@ import {
   type Names,
 } from '../../client/index.ts'
 import { inLocalTime, durationText, printableLine, sizeText, timeText } from '../../../lib/terminal/index.ts'
-import { loadLosses } from '../results/index.ts'
+import { loadLosses, warnOfLikelyCauses } from '../results/index.ts'
 import { describeEvent } from './events.ts'
 import { Screen } from './screen.ts'
 import { whyJob } from './why.ts'
@@ -59,6 +59,7 @@ export async function show(
 ): Promise<void> {
   if (options.watch) return watch(context, name)
   const details = await fetchDetails(context, name)
+  warnOfLikelyCauses(context, details.id, details.state)
   context.output.document(details)
   print(context, details, await loadNames(context))
 }

@@ -34,6 +34,12 @@ export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')))
 }
 
+/** Converts paths, or text that contains some, so that each name is written as `listNames` writes it. */
+export function decodePath(bytes: Buffer): string {
+  if (isUtf8(bytes)) return bytes.toString()
+  return bytes.toString('latin1').replaceAll(/[^/\0\n]+/g, (name) => escaped(Buffer.from(name, 'latin1')))
+}
+
 function escaped(name: Buffer): string {
   if (isUtf8(name)) return name.toString()
   return String.fromCharCode(...Array.from(name, (byte) => (byte < 0x80 ? byte : ESCAPE_BASE + byte)))

@@ -6,7 +6,7 @@ export {
   UNCUT_BYTES_MAX,
   type Chunking,
 } from './chunking.ts'
-export { diskPath, listNames, parentOf, readTarget } from './file-names.ts'
+export { decodePath, diskPath, listNames, parentOf, readTarget } from './file-names.ts'
 export {
   chunksOf,
   contentOf,

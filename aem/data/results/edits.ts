@@ -20,7 +20,7 @@ export async function touchEdits(journal: Journal): Promise<string[]> {
     isSetAside: (name) => journal.isSetAside(name),
     laterTimesOf: (name, stats) => journal.laterTimesOf(name, stats),
   }
-  const { entries } = await selectFiles([{ name: '.', file: journal.directory }], { earlier })
+  const { entries } = await selectFiles([{ name: '.', file: journal.directory }], { earlier, isCleared: () => true })
   const edits = entries.flatMap((entry) => (entry.type === 'file' && entry.laterMtimeMs !== undefined ? entry : []))
   const afterMs = edits.reduce((latestMs, { laterMtimeMs = 0 }) => Math.max(latestMs, laterMtimeMs), 0)
   return edits

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
 import { DATABASE_SUFFIXES, isWithin } from '../disk/index.ts'
 import { parentOf } from '../folders/index.ts'
+import { isCredential } from '../folders/scan/index.ts'
 import { findDatabases, type DatabasePart } from './databases.ts'
 import {
   Destination,
@@ -244,6 +245,9 @@ export class Merge {
       if (entry.type === 'file' && entry.sha256 !== local.digest) this.contested.set(local.name, known.job)
       return 'conflict'
     }
+    // The user's credential stayed behind, and programs here may depend on it.
+    const isUsersFile = !known.isGenerated && local.stats.isFile()
+    if (isUsersFile && isCredential(join(this.destination.root, local.name))) return 'conflict'
     return (known.submittedAtMs ?? known.atMs) < submittedAtMs ? 'set-aside' : 'conflict'
   }
 

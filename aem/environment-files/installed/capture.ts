@@ -201,7 +201,8 @@ class Capture {
       return this.#addWheel({ ...distribution, files: kept }, { [`${name}.pth`]: pathFile })
     }
     this.#notes.push(`nodes build ${name} from ${project}, and build the environment again after each change there`)
-    for (const file of await listSources(project)) this.#addCopy(`/sources/${name}/${relative(project, file)}`, file)
+    for (const file of await listSources(project, this.#notes))
+      this.#addCopy(`/sources/${name}/${relative(project, file)}`, file)
     return `./sources/${name}`
   }
 

@@ -1,7 +1,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { isWithin } from '../../data/disk/index.ts'
-import { isIgnoredIn, selectFiles, type LocalInput } from '../../data/folders/scan/index.ts'
+import { ignoredIn, selectFiles, type LocalInput } from '../../data/folders/scan/index.ts'
 import { listSources } from '../collect.ts'
 import type { Distribution } from './distributions.ts'
 import { linesOf, textOf } from './locate.ts'
@@ -38,7 +38,7 @@ export function pathFileOf({ name, project }: Editable, { files }: Distribution,
     }
     for (const path of paths.filter(existsSync)) roots.add(realpathSync(path))
   }
-  if (roots.size === 0 || [...roots].some((root) => !isWithin(root, project) || isIgnoredIn(project, root)))
+  if (roots.size === 0 || [...roots].some((root) => !isWithin(root, project) || ignoredIn(project)(root)))
     return undefined
   const findProject = [
     'import os, sys',
@@ -60,13 +60,17 @@ function pythonString(text: string): string {
   )
 }
 
-/** Returns the files of an editable package that a job needs in addition to its `folder`, if it has one. */
-export async function editableInputs({ name, project }: Editable, folder: string | undefined): Promise<LocalInput[]> {
-  const { ignored } = await selectFiles([{ name: '.', file: project }])
+/** Returns the files of an editable package that a job needs in addition to its `folder`, if it has one. Adds to `notes`. */
+export async function editableInputs(
+  { name, project }: Editable,
+  folder: string | undefined,
+  notes: string[],
+): Promise<LocalInput[]> {
+  const { ignored } = await selectFiles([{ name: '.', file: project }], { isCleared: () => true })
   const built = ignored.filter((path) => BUILT_IN_PLACE.test(path)).map((path) => join(project, path))
-  if (folder !== undefined && isWithin(project, folder) && !isIgnoredIn(folder, project))
+  if (folder !== undefined && isWithin(project, folder) && !ignoredIn(folder)(project))
     return built.map((file) => ({ name: relative(folder, file), file }))
-  const files = [...(await listSources(project)), ...built]
+  const files = [...(await listSources(project, notes)), ...built]
   // A top-level entry without any code holds the project's data or results, not a package's.
   const topOf = (file: string): string => relative(project, file).replace(/\/.*/s, '')
   const withCode = new Set(files.filter((file) => /\.(py|so)$/.test(file)).map(topOf))

@@ -109,7 +109,7 @@ test("sends an editable package's code with the job, so that an edit does not ch
   const { archive, editables } = await capture(home)
   folderWith({ 'p/app/__init__.py': 'edited' }, home)
   expect((await capture(home)).archive).toBe(archive)
-  const sent = async (folder?: string) => (await editableInputs(editables[0]!, folder)).map(({ name }) => name)
+  const sent = async (folder?: string) => (await editableInputs(editables[0]!, folder, [])).map(({ name }) => name)
   expect(await sent(home)).toEqual(['p/app/_version.py'])
   expect(await sent()).toEqual(names.slice(0, 3).map((name) => `.roost-packages/app/${name}`))
 })

@@ -2,6 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { writeFileAtomicSync } from '../../../../lib/common/disk/index.ts'
 import { isContent, needsSizes, sha256Of, type Chunking, type Content } from '../index.ts'
+import { CREDENTIALS_DIGEST } from './credentials.ts'
 import type { LocalFile } from './selection.ts'
 
 /**
@@ -19,7 +20,7 @@ const UNSAVED_BYTES_MAX = 1024 ** 2
 /** The work of opening a file and of writing a row, as a number of bytes to hash. */
 const [FILE_COST_BYTES, ROW_COST_BYTES] = [8 * 1024, 256]
 
-/** Fixed chunks are a list of hashes. Content-defined ones are an object, which the releases treat as a cache miss. */
+/** Fixed chunks are a list of hashes. Content-defined ones are an object. */
 type Row = readonly [
   file: string,
   ino: number,
@@ -29,7 +30,10 @@ type Row = readonly [
   content: readonly string[] | Content,
 ]
 
-/** Remembers the chunk hashes of a folder's files, so that unchanged files are not read again. Errors only cost time. */
+/**
+ * Remembers the chunk hashes of a folder's files, so that unchanged files are not read again. It has no files whose
+ * contents are credentials, so those that it has need no other look either. Errors only cost time.
+ */
 export class HashCache {
   readonly #path: string | undefined
   readonly #rows: Map<string, Row>
@@ -39,8 +43,13 @@ export class HashCache {
 
   /** Loads the cache named `key` from `directory`. Without a directory, the cache is in memory only. */
   constructor(directory: string | undefined, key: string) {
-    this.#path = directory && join(directory, sha256Of(key))
+    this.#path = directory && join(directory, sha256Of(CREDENTIALS_DIGEST + key))
     this.#rows = readRows(this.#path)
+  }
+
+  /** Returns whether a file is unchanged since it was hashed. */
+  knows(local: LocalFile): boolean {
+    return this.#rowOf(local) !== undefined
   }
 
   /** Returns whether `get` is likely to succeed, without the cost of validating the hashes. */

@@ -112,7 +112,7 @@ export class LocalSnapshot {
     for (const { sha256, offset } of chunksOf(content)) this.#locations.set(sha256, { file, offset })
   }
 
-  async #hashFile({ path, file }: LocalFile): Promise<FileEntry | undefined> {
+  async #hashFile({ path, file, ctimeMs, isSecret }: LocalFile): Promise<FileEntry | undefined> {
     using opened = openIfPresent(file)
     if (!opened) return undefined
     for (let count = 0; count < READS_COUNT_MAX; count++) {
@@ -125,8 +125,8 @@ export class LocalSnapshot {
       const after = fstatSync(opened.fd)
       if (content.size < before.size) continue
       if (after.size > before.size) this.growing.push(path)
-      else if (after.ctimeMs === before.ctimeMs) this.#cache.set(before, content, readAtMs)
-      else continue
+      else if (after.ctimeMs !== before.ctimeMs) continue
+      else if (!isSecret && before.ctimeMs === ctimeMs) this.#cache.set(before, content, readAtMs)
       return entryOf(before, content)
     }
     throw fileChanged(file)

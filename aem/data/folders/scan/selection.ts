@@ -1,9 +1,10 @@
 import { existsSync, lstatSync, realpathSync, statSync, type Stats } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { isPartName } from '../../../../lib/common/disk/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { isWithin } from '../../disk/index.ts'
 import {
+  decodePath,
   diskPath,
   ENTRIES_COUNT_MAX,
   listNames,
@@ -14,8 +15,10 @@ import {
   type FileEntry,
 } from '../index.ts'
 import { mainFileOf } from '../../disk/index.ts'
+import { hasCredentialContent, hasCredentialName } from './credentials.ts'
 import { IgnoreRules } from './ignore-rules.ts'
 import type { LocalInput } from './input-patterns.ts'
+import type { Repository } from './repository.ts'
 
 /** A selected file that has not been hashed yet. */
 export interface LocalFile extends Omit<FileEntry, 'chunks'> {
@@ -25,6 +28,8 @@ export interface LocalFile extends Omit<FileEntry, 'chunks'> {
   readonly ctimeMs: number
   /** Replaces the modification time in the snapshot. */
   readonly laterMtimeMs?: number
+  /** Set if its contents are a credential, which is sent because the user named it. */
+  readonly isSecret?: true
 }
 
 type LocalEntry = LocalFile | Exclude<Entry, FileEntry>
@@ -40,6 +45,10 @@ export interface Selection {
   readonly special: readonly string[]
   /** Directories with roost's own keys or data, which are never sent. */
   readonly withheld: readonly string[]
+  /** Credential files and private keys that the user has not named. */
+  readonly credentials: readonly string[]
+  /** Repositories whose tracked files may be among the ignored ones, because Git could not be started. */
+  readonly unreadRepositories: readonly string[]
   /** Links that are sent although they point out of the folder. */
   readonly outwardLinks: readonly string[]
 }
@@ -58,13 +67,16 @@ export interface EarlierResults {
 
 export interface SelectOptions {
   readonly earlier?: EarlierResults | undefined
+  /** Returns whether a file's first bytes need not be searched for credentials. Default: every file's are. */
+  readonly isCleared?: (file: LocalFile) => boolean
   readonly signal?: AbortSignal | undefined
   readonly onProgress?: (entriesCount: number) => void
 }
 
 /**
- * Lists what to send. The input named `.` is a project folder, in which `.gitignore` applies. Other inputs are sent
+ * Lists what to send. The input named `.` is a project folder, in which Git's rules apply. Other inputs are sent
  * even if that folder ignores them, and are followed if they are links. Links inside directories are never followed.
+ * A credential is sent only if an input or a `.roostignore` names that very file.
  */
 export async function selectFiles(inputs: readonly LocalInput[], options: SelectOptions = {}): Promise<Selection> {
   const selector = new Selector(options)
@@ -72,7 +84,7 @@ export async function selectFiles(inputs: readonly LocalInput[], options: Select
     await selector.addInput(input).catch((thrown: unknown) => {
       throw unsendable(thrown, input.file)
     })
-  return selector.selection
+  return selector.finish()
 }
 
 /** Converts a file system error into one that tells the user what to do. Returns other errors unchanged. */
@@ -97,17 +109,30 @@ class Selector {
   readonly #results = new Set<string>()
   readonly #special = new Set<string>()
   readonly #withheld = new Set<string>()
+  readonly #credentials = new Set<string>()
+  /** The paths that the user has named. */
+  readonly #named = new Set<string>()
+  /** The links that lead to each real path. A credential's well-known name may be that of a link. */
+  readonly #aliases = new Map<string, string[]>()
+  readonly #repositories = new Set<Repository>()
 
   constructor(options: SelectOptions) {
     this.#options = options
     this.#slice = new TimeSlice(options.signal)
   }
 
-  get selection(): Selection {
+  finish(): Selection {
+    for (const entry of this.#aliases.size > 0 ? this.#entries.values() : [])
+      if (entry.type === 'file' && !this.#named.has(entry.path) && this.#hasCredentialAlias(entry.file)) {
+        this.#entries.delete(entry.path)
+        this.#credentials.add(entry.path)
+      }
     const entries = [...this.#entries.values()]
     return {
       entries,
       ignored: [...this.#ignored].filter((path) => !this.#entries.has(path.replace(/\/$/, ''))),
+      credentials: [...this.#credentials].filter((path) => !this.#entries.has(path)),
+      unreadRepositories: [...this.#repositories].filter(({ isUnreadable }) => isUnreadable).map(({ top }) => top),
       results: [...this.#results].flatMap((path) => this.#entries.get(path) ?? []),
       special: [...this.#special],
       withheld: [...this.#withheld],
@@ -115,7 +140,7 @@ class Selector {
     }
   }
 
-  async addInput({ name, file: given }: LocalInput): Promise<void> {
+  async addInput({ name, file: given, isImplied }: LocalInput): Promise<void> {
     const stats = statSync(given)
     if (!stats.isFile() && !stats.isDirectory())
       throw new RoostError('FILE_UNREADABLE', `the input ${given} is neither a file nor a directory`)
@@ -126,13 +151,19 @@ class Selector {
       })
     if (name === '.') return this.#walk({ name: '', file }, IgnoreRules.forProject(file), file, this.#options.earlier)
     this.#addParents(name)
+    if (!isImplied) this.#named.add(name)
+    if (isImplied && stats.isFile() && [given, file].some(hasCredentialName)) return void this.#credentials.add(name)
     this.#add(name, file, stats, file)
-    if (stats.isDirectory()) await this.#walk({ name: `${name}/`, file }, IgnoreRules.forInput(), file)
+    if (!stats.isDirectory()) return
+    if (file !== given) this.#addAlias(given)
+    await this.#walk({ name: `${name}/`, file }, IgnoreRules.forInput(), file)
   }
 
   async #walk(directory: LocalInput, inherited: IgnoreRules, top: string, earlier?: EarlierResults): Promise<void> {
     const names = listNames(directory.file)
-    const rules = names.some((name) => name.endsWith('ignore')) ? inherited.withFilesIn(directory.file) : inherited
+    const hasRules = names.some((name) => name.endsWith('ignore') || name === '.git')
+    const rules = hasRules ? inherited.withFilesIn(directory.file) : inherited
+    if (rules.repository) this.#repositories.add(rules.repository)
     for (const name of names) {
       if (this.#slice.isOver) {
         this.#options.onProgress?.(this.#entries.size)
@@ -142,7 +173,16 @@ class Selector {
       const stats = lstatSync(diskPath(file), { throwIfNoEntry: false })
       if (stats === undefined || isPartName(name)) continue
       const isDirectory = stats.isDirectory()
+      const isLink = stats.isSymbolicLink()
+      if (rules.names(name)) this.#named.add(path)
+      else if (isLink) this.#addAlias(file)
       const isIgnored = rules.ignores(name, isDirectory) && (isDirectory || !isPartOfSentDatabase(name, names, rules))
+      // A virtual environment may be called `.env`.
+      const isCredential = !isDirectory && hasCredentialName(file) && !(isLink && leadsToDirectory(file))
+      if (isCredential && !this.#named.has(path) && !rules.ignoresWithoutGit(name, false)) {
+        this.#credentials.add(path)
+        continue
+      }
       const isResult = isIgnored && earlier?.includes(path, stats) && !rules.ignoresWithoutGit(name, isDirectory)
       if ((isIgnored && !isResult) || earlier?.isSetAside(path)) this.#ignored.add(isDirectory ? `${path}/` : path)
       else if (isDirectory && isPrivate(file)) this.#withheld.add(`${path}/`)
@@ -158,7 +198,10 @@ class Selector {
     if (stats.isFile()) {
       const times = this.#options.earlier?.laterTimesOf(path, stats) ?? []
       const local = localFile(path, file, stats)
-      return this.#set(times.length === 0 ? local : { ...local, laterMtimeMs: Math.max(...times) })
+      const isSecret = !this.#options.isCleared?.(local) && hasCredentialContent(file)
+      if (isSecret && !this.#named.has(path)) return void this.#credentials.add(path)
+      const dated = times.length === 0 ? local : { ...local, laterMtimeMs: Math.max(...times) }
+      return this.#set(isSecret ? { ...dated, isSecret } : dated)
     }
     const metadata = { path, mode: stats.mode & 0o777, mtimeMs: stats.mtimeMs }
     if (stats.isDirectory()) return this.#set({ type: 'directory', ...metadata })
@@ -167,6 +210,19 @@ class Selector {
     // An absolute link into the folder would dangle on other nodes, and reach the original files on this one.
     const target = isWithin(written, top) ? relative(dirname(file), written) || '.' : written
     if (!this.#entries.has(path)) this.#set({ type: 'link', ...metadata, target })
+  }
+
+  /** Notes a link whose name could make a credential of its target, or of a file in it. */
+  #addAlias(link: string): void {
+    if (!(basename(link).startsWith('.') || hasCredentialName(link)) || !existsSync(diskPath(link))) return
+    const target = decodePath(realpathSync.native(diskPath(link), 'buffer'))
+    this.#aliases.set(target, [...(this.#aliases.get(target) ?? []), link])
+  }
+
+  #hasCredentialAlias(file: string): boolean {
+    for (let above = file; above !== ''; above = parentOf(above))
+      if (this.#aliases.get(above)?.some((link) => hasCredentialName(link + file.slice(above.length)))) return true
+    return false
   }
 
   /** Adds the directories above a named input. They have no time of their own, so that the snapshot stays the same. */
@@ -210,6 +266,10 @@ const PRIVATE_MARKERS: readonly (readonly string[])[] = [
 export function isPrivate(directory: string): boolean {
   const has = (name: string): boolean => existsSync(`${directory}/${name}`)
   return PRIVATE_MARKERS.some((names) => names.every(has)) || (directory.endsWith('/roost') && has('user.key'))
+}
+
+function leadsToDirectory(link: string): boolean {
+  return existsSync(diskPath(link)) && statSync(diskPath(link)).isDirectory()
 }
 
 function sourceOf(entry: LocalEntry): string {

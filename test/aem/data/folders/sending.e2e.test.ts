@@ -70,6 +70,31 @@ test('--here sends only what changed, and the node reuses its copy of the rest',
   expect((await roost(folder, 'show', '@last')).stdout).toContain(`${folder} (3 files`)
 })
 
+test('ignored data and credentials stay behind and unchanged, and are named first if the job fails', async () => {
+  const folder = folderWith({ '.gitignore': 'data/\nout/', 'data/a': 'mine', 'out/': '', '.env': 'mine' })
+  const leftOut = { directories: ['data/'], credentials: expect.arrayContaining(['.env']) }
+  const causes = /may have failed .*: data\/; .*--in DIR.*\n.*may have failed .*: \.env; .*--in FILE/
+  const failed = await roost(folder, 'run', '--here', 'ls data; mkdir data; echo job >.env; exit 3')
+  expect(failed.stderr).toMatch(new RegExp(`${causes.source}[^]*job \\w+ failed`))
+  for (const command of ['wait', 'show', 'get']) expect((await roost(folder, command, '@last')).stderr).toMatch(causes)
+  expect(['data/a', '.env'].map((name) => readFileSync(join(folder, name), 'utf8'))).toEqual(['mine', 'mine'])
+
+  expect(JSON.parse((await roost(folder, 'run', '--here', '--json', 'true')).stdout)).toMatchObject({ leftOut })
+  const second = await roost(folder, 'run', '--here', '--in', '.env', '--', 'echo *; cat .env')
+  expect(second).toMatchObject({ status: 0, stdout: 'out\nmine' })
+  expect(second.stderr).not.toContain('may have failed')
+  const { warnings } = await (await clientAt(1)).submit({ run: 'true', stage: { here: true } }, { directory: folder })
+  expect(warnings.join()).toMatch(/data\/.*credentials.*\.env/)
+})
+
+test('a credential that only a pattern matches stays behind, also as an item', async () => {
+  const folder = folderWith({ 'conf/a': 'a', 'conf/id_rsa': 'key' })
+  expect(await roost(folder, 'run', '--in', 'conf/*', '--', 'ls conf')).toMatchObject({ status: 0, stdout: 'a\n' })
+  const each = await roost(folder, 'run', '--each', 'conf/*', '--own-input', '--', 'cat {}')
+  expect(each).toMatchObject({ status: 1, stdout: expect.not.stringContaining('key') })
+  expect(each.stderr).toMatch(/may have failed .*conf\/id_rsa/)
+})
+
 test('a line that is inserted into a large file costs one chunk, and reaches every node', async () => {
   const rows = noise(2 * 1024 ** 2).toString('hex')
   const folder = folderWith({ table: rows })

@@ -30,7 +30,7 @@ import {
 } from '../../../../aem/data/results/index.ts'
 import { partNameFor } from '../../../../lib/common/disk/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
-import { isIgnoredIn, selectFiles, type Selection } from '../../../../aem/data/folders/scan/index.ts'
+import { ignoredIn, selectFiles, type Selection } from '../../../../aem/data/folders/scan/index.ts'
 import { failCalls } from '../failing-disk.ts'
 import { folderWith } from '../folders/fixture.ts'
 import { treeOf } from './tree.ts'
@@ -100,7 +100,7 @@ async function fetch(
     results.map((entry) => ({ unit: units[at]!, replica: 'node', entry })),
   )
   const journal = new Journal(stateDir, to)
-  const isIgnored = (name: string): boolean => isIgnoredIn(to, join(to, name))
+  const isIgnored = (name: string): boolean => ignoredIn(to)(join(to, name))
   const displacedFiles = new DisplacedFiles(stateDir)
   const merge = new Merge(journal, job, entries, {
     to,
@@ -295,6 +295,13 @@ test("the next job gets ignored results, but not the user's ignored files or wha
   folderWith({ '.gitignore': 'out/\n*.pt\n.env', '.roostignore': 'large.pt', 'out/mine': '', '.env': 'secret' }, root)
   await fetch([[directory('out/17'), ...['out/log', 'model.pt', 'large.pt', '.env'].map((name) => file(name, 'a'))]])
   expect(await carried()).toEqual(['model.pt', 'out', 'out/17', 'out/log'])
+})
+
+test('a credential that stayed behind is not replaced, even if an earlier job updated it', async () => {
+  folderWith({ '.env': 'mine' }, root)
+  await fetch([[file('.env', 'updated', sent('.env'))]])
+  await fetch([[file('.env', 'other')]], { id: 'b' })
+  expect(treeOf(root)).toEqual({ '.env': 'updated', '.env.job': 'other' })
 })
 
 test('a version that was set aside stays here, with the log of its database', async () => {

@@ -1,4 +1,4 @@
-import { appendFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { HashCache, LocalSnapshot, selectFiles } from '../../../../../aem/data/folders/scan/index.ts'
@@ -60,7 +60,7 @@ test('keeps the content of a busy file, and omits a file that has vanished', asy
   expect(String(local.read(CHUNK))).toBe('old')
 })
 
-test('does not take cached chunks of one kind for the other, and neither would a release', () => {
+test('does not take cached chunks of one kind for the other', () => {
   const [path, directory] = [join(folderWith({ a: '' }), 'a'), folderWith({})]
   const [file, cache] = [{ ...localFile('a', path, statSync(path)), size: 5e6 }, new HashCache(directory, 'key')]
   const fixed = { size: 5e6, chunks: [CHUNK.sha256, CHUNK.sha256] }
@@ -70,6 +70,4 @@ test('does not take cached chunks of one kind for the other, and neither would a
   cache.save()
   expect(cache.get(file, 'fixed')).toBeUndefined()
   expect(new HashCache(directory, 'key').get(file, 'content-defined')?.sizes).toEqual([2e6, 3e6])
-  // The releases use a row if this length is the number of fixed chunks.
-  expect(JSON.parse(readFileSync(join(directory, sha256Of('key')), 'utf8'))[0][5].length).toBeUndefined()
 })

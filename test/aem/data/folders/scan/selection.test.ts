@@ -1,12 +1,7 @@
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import {
-  expandInputs,
-  selectFiles,
-  withEmptyDirectories,
-  type Selection,
-} from '../../../../../aem/data/folders/scan/index.ts'
+import { expandInputs, selectFiles, type Selection } from '../../../../../aem/data/folders/scan/index.ts'
 import { folderWith } from '../fixture.ts'
 
 const empty = (names: string): Record<string, string> => Object.fromEntries(names.split(' ').map((name) => [name, '']))
@@ -95,13 +90,4 @@ test("never sends roost's own directories", async () => {
   expect(await sent(root, '.')).toBe('tls/node.key')
   expect((await select(root, '.')).withheld).toEqual(['d/', 'u/'])
   await expect(select(root, 'u/*')).rejects.toThrow("roost's own keys")
-})
-
-test('keeps ignored directories without their files, except those of tools, earlier runs and mounts', async () => {
-  const root = folderWith({
-    ...empty('.git/HEAD out/plots/a out/checkpoint-5/a logs/a env/pyvenv.cfg __pycache__/a data/x/'),
-    '.gitignore': '*',
-  })
-  const { entries } = withEmptyDirectories(await select(root, '.'), root, ['data'])
-  expect(entries).toMatchObject(['logs', 'out', 'out/plots'].map((path) => ({ type: 'directory', path, mtimeMs: 0 })))
 })
