@@ -14,7 +14,7 @@ test('a node of 0.3 lists a freed file, says that it is archived, and reads it a
   const tape = new Tape(join(current.home, 'tape'))
   current.configure(JSON.stringify({ plugins: { xfs: { archives: { tape: tape.settings } } } }))
   await current.up()
-  await current.json('fs', 'mk', 'lab')
+  await current.json('fs', 'mk', 'lab', '--shared')
   await current.runWith({ stdin: 'precious' }, 'fs', 'put', '-', 'lab:/a')
   await current.json('fs', 'chmod', '666', 'lab:/a')
   await current.json('fs', 'archive', '--free', 'lab:/a')

@@ -83,12 +83,12 @@ const paths = {
   },
   volume: {
     seconds: 2,
-    run: script(`n1 fs create $V; n1 fs put -r ../out $V:/; n2 fs get -r $V:/out .; diff -rq ../out out
+    run: script(`n1 fs create $V --shared; n1 fs put -r ../out $V:/; n2 fs get -r $V:/out .; diff -rq ../out out
       echo edited >>../out/1; n1 fs sync ../out/ $V:/out; n3 fs sync $V:/out/ out; diff -rq ../out out`),
   },
   history: {
     seconds: 3,
-    run: script(`n1 fs create $V; n1 fs put -r ../out $V:/; n1 fs rm -r $V:/out; n1 fs undelete $V:/out
+    run: script(`n1 fs create $V --shared; n1 fs put -r ../out $V:/; n1 fs rm -r $V:/out; n1 fs undelete $V:/out
       n1 fs snap create $V before; n1 fs rm -r $V:/out; n1 fs snap restore $V before /out
       n2 fs get -r $V:/out .; diff -rq ../out out`),
   },
@@ -99,7 +99,7 @@ const paths = {
   },
   mount: {
     seconds: 3,
-    run: script(`n1 fs create $V; mkdir one two; trap 'n1 fs unmount one && n2 fs unmount two' EXIT
+    run: script(`n1 fs create $V --shared; mkdir one two; trap 'n1 fs unmount one && n2 fs unmount two' EXIT
       n1 fs mount $V one; n2 fs mount $V two
       cp -r ../out one; echo edited | tee -a one/out/1 >>../out/1; diff -rq ../out two/out`),
   },
@@ -108,7 +108,7 @@ const paths = {
   replica: {
     seconds: 8,
     async run(site) {
-      await site.sh('n1 fs create $V')
+      await site.sh('n1 fs create $V --shared')
       await site.without(3, 'SIGKILL', () => site.sh('n1 fs put -r ../out $V:/'))
       await site.sh('until n1 fs health $V --now; do n1 fs repair $V || true; sleep 1; done')
       await site.without(1, 'SIGTERM', () => site.sh('n3 fs get -r $V:/out .; diff -rq ../out out'))

@@ -14,7 +14,7 @@ type Send = (request: RawS3Request) => Promise<{ body: Buffer; etag: string | un
 
 /** Uploads, lists and reads the items through a gateway, and reads them as files on another machine. */
 export async function throughS3(site: Site, count: number): Promise<void> {
-  await site.sh(`n1 fs create $V; n1 fs s3 serve --port 0`)
+  await site.sh(`n1 fs create $V --shared; n1 fs s3 serve --port 0`)
   const credentials = await site.machines[0]!.json('fs', 's3', 'key')
   const send: Send = async (request) => {
     const response = await sendS3(credentials, { ...request, path: `/${site.volume}/${request.path}` })

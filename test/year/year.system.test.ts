@@ -42,7 +42,7 @@ test('the grid is installed with the first release', async () => {
     await lab.start(node, '--join', await ticketFrom(n1))
   }
   await lab.settle()
-  await n1.machine.json('fs', 'mk', 'lab', '--copies', '3')
+  await n1.machine.json('fs', 'mk', 'lab', '--copies', '3', '--shared')
   // This job waits all year, and outlives the machine that accepted it.
   await n1.machine.untilReplicated(await lab.submit(n1.machine, 'patient', { where: 'december' }))
   for (const node of [n1, n2, n3]) await lab.work(node, NOT_ON_N1)

@@ -1,24 +1,27 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { loadMemberNames, resolveMemberId, RoostError, type MemberNames } from '../../overlay/index.ts'
 import type { FileChange, FileEntry } from '../service/index.ts'
-import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
 import { textOf } from './grid-path.ts'
+import { changeEach, type RightsOptions } from './owners.ts'
 
-export interface AccessOptions {
+export interface AccessOptions extends RightsOptions {
   readonly removeAll?: true
   readonly removeDefault?: true
 }
 
 type Change = Extract<FileChange, { type: 'set-access' }>['changes'][number]
+/** A change as typed. `hasConditionalX` stands for `X`, which is `x` only for directories and executable files. */
+type TypedChange = Change & { readonly hasConditionalX?: true }
 
 /** Implements `roost fs acl`: prints ACLs like `getfacl`, or changes them using the entry syntax of `setfacl`. */
 export async function access(
   context: CommandContext,
   path: string,
   words: readonly string[],
-  { removeAll, removeDefault }: AccessOptions,
+  options: AccessOptions,
 ): Promise<void> {
+  const { recursive, removeAll, removeDefault } = options
   const { output } = context
   const grid = new GridFiles(context)
   const changes = [
@@ -26,15 +29,20 @@ export async function access(
     ...(await Promise.all(words.map(changeOf).map((change) => withMemberId(context, change)))),
   ]
   const files: { readonly path: string; readonly entries: readonly string[] }[] = []
-  for (const location of await expand(grid, [path])) {
+  const isChange = changes.length > 0 || removeDefault
+  await changeEach(output, grid, [path], options, async ({ location, entry: before, names }) => {
     const apply = (some: Change[]): Promise<FileEntry | undefined> =>
       grid.change(location.volume, { type: 'set-access', path: location.path, changes: some })
+    const skipsDefaults = recursive && before.type !== 'directory'
     // A command that removes the default ACL would ignore new default entries.
-    if (removeDefault || (removeAll && (await grid.lookup(location))?.defaults))
+    if (!skipsDefaults && (removeDefault || (removeAll && (await grid.lookup(location)).defaults)))
       await apply([{ of: 'mask', isDefault: true }])
-    const entry = await (changes.length === 0 ? grid.lookup(location) : apply(changes))
-    files.push({ path: textOf(location), entries: accessText(entry!) })
-  }
+    const wanted = changes.filter(({ isDefault }) => !(isDefault && skipsDefaults)).map((one) => changeFor(before, one))
+    const entry = await (wanted.length === 0 ? grid.lookup(location) : apply(wanted))
+    if (names.length === 0 || !isChange) files.push({ path: textOf(location), entries: accessText(entry!) })
+  })
+  // Files are handled concurrently.
+  files.sort((one, other) => (one.path < other.path ? -1 : 1))
   output.document({ files })
   const members = await loadMemberNames(context)
   for (const file of files) {
@@ -43,7 +51,12 @@ export async function access(
   }
 }
 
-async function withMemberId(context: CommandContext, change: Change): Promise<Change> {
+function changeFor({ type, mode }: FileEntry, { hasConditionalX, ...change }: TypedChange): Change {
+  const getsX = hasConditionalX && (type === 'directory' || (mode & 0o111) !== 0)
+  return getsX ? { ...change, rights: change.rights! | bitsOf('x') } : change
+}
+
+async function withMemberId(context: CommandContext, change: TypedChange): Promise<TypedChange> {
   return change.member === undefined ? change : { ...change, member: await resolveMemberId(context, change.member) }
 }
 
@@ -76,10 +89,10 @@ function rightsText(rights: number): string {
 }
 
 const TAGS = { u: 'member', g: 'group', m: 'mask', o: 'other' } as const
-const WORD = /^(-?)(d(?:efault)?:)?(u(?:ser)?|g(?:roup)?|m(?:ask)?|o(?:ther)?):(?:([^:]+)?(?::([rwx-]{1,3}|[0-7]))?)$/
+const WORD = /^(-?)(d(?:efault)?:)?(u(?:ser)?|g(?:roup)?|m(?:ask)?|o(?:ther)?):(?:([^:]+)?(?::([rwxX-]{1,3}|[0-7]))?)$/
 
 /** Parses an ACL entry such as `user:NAME:rw-`, `default:mask::rx` or `-u:NAME`. */
-export function changeOf(word: string): Change {
+export function changeOf(word: string): TypedChange {
   const [, minus, isDefault, tag, member, rights] = WORD.exec(word) ?? []
   const of = tag === undefined ? undefined : TAGS[tag[0] as keyof typeof TAGS]
   const isOwner = of === 'member' && member === undefined
@@ -95,6 +108,7 @@ export function changeOf(word: string): Change {
     isDefault: isDefault !== undefined,
     ...(member !== undefined && { member }),
     ...(rights !== undefined && { rights: bitsOf(rights) }),
+    ...(rights?.includes('X') && { hasConditionalX: true }),
   }
 }
 

@@ -7,16 +7,18 @@ const newVolume = shape.record({
   name: shape.text(64),
   copies: shape.optional(shape.integer()),
   isEncrypted: shape.optional(shape.boolean),
+  isShared: shape.optional(shape.boolean),
 })
 const folder = shape.record({ volume: shape.text(64), path: shape.text(4_096) })
 
 /** What the web console cannot do through the daemon's routes, because it involves the member's volume keys. */
 export const consoleActions: Readonly<Record<string, ConsoleAction>> = {
   async 'create-volume'(context, request) {
-    const { name, copies, isEncrypted } = newVolume(await readJson(request), 'volume')
+    const { name, copies, isEncrypted, isShared } = newVolume(await readJson(request), 'volume')
     await makeVolume(context, name, {
       ...(copies !== undefined && { copies }),
       ...(isEncrypted && { encrypted: true }),
+      ...(isShared && { shared: true }),
     })
     return { name }
   },

@@ -35,7 +35,10 @@ export async function expandOne(grid: GridFiles, path: string): Promise<GridPath
 
 /** Matches a pattern one component at a time. Lists a directory only if the next component is a glob. */
 async function matching(grid: GridFiles, pattern: GridPath): Promise<readonly GridPath[]> {
-  let locations: GridPath[] = [{ volume: pattern.volume, path: '/' }]
+  const root = { volume: pattern.volume, path: '/' }
+  // A closed volume must not look as if nothing matched.
+  await grid.lookup(root)
+  let locations: GridPath[] = [root]
   for (const name of pattern.path.split('/').filter((part) => part !== '')) {
     const next: GridPath[] = []
     for (const location of locations)

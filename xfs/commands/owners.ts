@@ -7,7 +7,7 @@ import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import type { GridPath } from './grid-path.ts'
 import { ProgressLine } from '../../lib/terminal/index.ts'
-import { walkTree } from './tree.ts'
+import { walkTree, type WalkedEntry } from './tree.ts'
 
 const OCTAL = /^[0-7]{3,4}$/
 const CLAUSE = /^([ugoa]*)([-+=])([rwxXt]*)$/
@@ -104,29 +104,43 @@ async function changePermissions(
   context: CommandContext,
   paths: readonly string[],
   rightsOf: (entry: FileEntry) => Rights,
-  { recursive }: RightsOptions,
+  options: RightsOptions,
   afterChange?: (grid: GridFiles, location: GridPath, entry: FileEntry) => Promise<void>,
 ): Promise<void> {
   const grid = new GridFiles(context)
-  using line = new ProgressLine(context.output)
+  const changedCount = await changeEach(context.output, grid, paths, options, async ({ location, entry }) => {
+    const changed = await grid.change(location.volume, { type: 'set', path: location.path, ...rightsOf(entry) })
+    await afterChange?.(grid, location, changed!)
+  })
+  context.output.document({ changedCount })
+}
+
+/** Runs a change for the files and directories that `paths` select, and returns their number. */
+export async function changeEach(
+  output: CommandContext['output'],
+  grid: GridFiles,
+  paths: readonly string[],
+  { recursive }: RightsOptions,
+  change: (walked: WalkedEntry) => Promise<void>,
+): Promise<number> {
+  using line = new ProgressLine(output)
   let changedCount = 0
   const changes = async function* (): AsyncGenerator<() => Promise<void>, void, void> {
     for (const named of await expand(grid, paths))
-      for await (const { location, entry } of walkTree(grid, named, await grid.lookup(named))) {
-        const change = async (): Promise<void> => {
-          const changed = await grid.change(location.volume, { type: 'set', path: location.path, ...rightsOf(entry) })
-          await afterChange?.(grid, location, changed!)
+      for await (const walked of walkTree(grid, named, await grid.lookup(named))) {
+        const run = async (): Promise<void> => {
+          await change(walked)
           changedCount++
-          line.update(() => `${changedCount} changed so far`)
+          line.update(() => `${changedCount} done so far`)
         }
         // Change a directory before listing it, because the change may be what allows the listing.
-        if (entry.type === 'directory') await change()
-        else if (entry.type === 'file') yield change
+        if (walked.entry.type === 'directory') await run()
+        else if (walked.entry.type === 'file') yield run
         if (!recursive) break
       }
   }
   await runConcurrently(changes())
-  context.output.document({ changedCount })
+  return changedCount
 }
 
 type EntryMode = Pick<FileEntry, 'type' | 'mode'>

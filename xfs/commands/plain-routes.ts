@@ -13,6 +13,7 @@ const newVolume = z
     name: z.string().min(1).max(64),
     copies: z.int().min(1).max(COPIES_COUNT_MAX).optional(),
     isEncrypted: z.boolean().optional().openapi({ description: 'Creates a key, and stores it in your keyring.' }),
+    isShared: z.boolean().optional().openapi({ description: 'Lets every member read it. Default: only you can.' }),
   })
   .openapi('CreateVolumeRequest')
 const created = z.object({ name: z.string(), warnings: z.array(z.string()) }).openapi('CreateVolumeReply')
@@ -34,8 +35,12 @@ export function plainRoutes(): PlainRoutes {
     responses: { 200: { description: 'Created', content: { 'application/json': { schema: created } } } },
   })
   app.post('/volumes', async ({ env: { client }, req }) => {
-    const { name, copies, isEncrypted } = await readBody(req.raw, newVolume)
-    await makeVolume(client, name, { ...(copies && { copies }), ...(isEncrypted && { encrypted: true }) })
+    const { name, copies, isEncrypted, isShared } = await readBody(req.raw, newVolume)
+    await makeVolume(client, name, {
+      ...(copies && { copies }),
+      ...(isEncrypted && { encrypted: true }),
+      ...(isShared && { shared: true }),
+    })
     return Response.json({ name, warnings: client.warnings })
   })
   app.post('/xfs/transfers', async ({ env: { client }, req }) =>

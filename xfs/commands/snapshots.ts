@@ -21,7 +21,7 @@ export async function makeSnapshot(context: CommandContext, volume: string, name
 /** Implements `roost fs snap ls`. Lists the newest snapshot first. */
 export async function listSnapshots(context: CommandContext, volume: string): Promise<void> {
   const { output } = context
-  const { snapshots } = await new GridFiles(context).get<SnapshotList>(`/volumes/${volume}/snapshots`)
+  const { snapshots } = await new GridFiles(context).send<SnapshotList>(volume, 'GET', `/volumes/${volume}/snapshots`)
   output.document({ snapshots })
   if (snapshots.length === 0) output.progress(`no snapshots; create one with \`roost fs snap create ${volume} NAME\``)
   else

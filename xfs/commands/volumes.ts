@@ -24,6 +24,7 @@ const URL_SCHEMES: ReadonlySet<string> = new Set(['file', 'http', 'https', 'lfn'
 
 export interface NewVolumeOptions extends PolicyOptions {
   readonly encrypted?: true
+  readonly shared?: true
 }
 
 /** Implements `roost fs create`. */
@@ -34,7 +35,12 @@ export async function makeVolume(context: CommandContext, name: string, options:
     })
   await requireNoKey(context, name)
   const make = (keyId?: string): Promise<VolumeReport> =>
-    new GridFiles(context).send(name, 'POST', '/volumes', { name, ...policyOf(options), keyId })
+    new GridFiles(context).send(name, 'POST', '/volumes', {
+      name,
+      ...policyOf(options),
+      keyId,
+      isShared: options.shared,
+    })
   const volume = await (options.encrypted ? withNewKey(context, name, make) : make())
   requirePlacement(volume, options)
   requireTrash(volume, options)
@@ -42,6 +48,7 @@ export async function makeVolume(context: CommandContext, name: string, options:
   const { copiesCount } = volume
   context.output.document(volume)
   context.output.line(`created volume ${name}: ${policyText(volume)}`)
+  context.output.line(readersText(volume))
   if (options.encrypted)
     context.output.progress(
       `back up the output of \`roost fs key ${name}\`; without the key, the data cannot be recovered`,
@@ -166,6 +173,12 @@ function requireOffline({ name, allowsOffline }: VolumeReport, { offline }: Poli
 function requireWithin(option: string, count: number | undefined, [least, most]: readonly [number, number]): void {
   if (count === undefined || (count >= least && count <= most)) return
   throw new RoostError('USAGE', `${option} must be a whole number from ${least} to ${most}`)
+}
+
+function readersText({ name, isPrivate, keyId }: VolumeReport): string {
+  if (isPrivate)
+    return `only you can read it; share it with \`roost fs acl -R ${name}:/ user:NAME:rX\`, or with every member by \`roost fs chmod 755 ${name}:/\``
+  return `every member${keyId ? ' with the key' : ''} can read it, and only you can write to it; close it with \`roost fs chmod 700 ${name}:/\``
 }
 
 function policyText({ copiesCount, quorumCount, quotaBytes, keyId, ...tuning }: VolumeReport): string {

@@ -84,7 +84,12 @@ export class Files {
     const report = toVolumeReport(name, await this.#dependencies.volumes.make(name, member, policy))
     const suggestsOffline = rest.allowsOffline === undefined && lacksServer(this.#dependencies.host)
     const isNameUnchecked = reachesNoOther(this.#dependencies.host)
-    return { ...report, ...(suggestsOffline && { suggestsOffline }), ...(isNameUnchecked && { isNameUnchecked }) }
+    return {
+      ...report,
+      ...(!rest.isShared && { isPrivate: true }),
+      ...(suggestsOffline && { suggestsOffline }),
+      ...(isNameUnchecked && { isNameUnchecked }),
+    }
   }
 
   async volumes(options?: { readonly isStale: boolean }): Promise<VolumeList> {

@@ -80,6 +80,7 @@ export const volumeSchema = z
     ...tuningFields,
     schedule: scheduleSchema.optional(),
     isOffline: z.boolean().optional().openapi({ description: 'Whether this node uses the volume offline.' }),
+    isPrivate: z.boolean().optional().describe('Set on creation if only the owner can read the volume'),
     isNameUnchecked: z
       .boolean()
       .optional()
@@ -117,6 +118,10 @@ export const newVolumeSchema = z.object({
     .openapi({ description: 'Default: a majority of the copies, or fewer while no other store is up.' }),
   quotaBytes: count.optional(),
   keyId: keyId.optional(),
+  isShared: z
+    .boolean()
+    .optional()
+    .openapi({ description: 'Lets every member read the volume. Default: only you can.' }),
   ...tuningFields,
 })
 

@@ -25,7 +25,7 @@ export type SnapshotList = z.infer<typeof snapshotsSchema>
 export const routes = {
   list: route('GET /volumes/{volume}/snapshots', {
     summary: 'List the snapshots of a volume, newest first',
-    access: { callers: LOCAL_OR_PEER, scope: 'read' },
+    ...asMember({ callers: LOCAL_OR_PEER, scope: 'read' }),
     request: { params: volumeParamsSchema },
     responses: json(snapshotsSchema, 'The snapshots; each is readable at `/.snap/NAME`'),
   }),
@@ -55,7 +55,9 @@ export function snapshotRoutes({ host, volumes, members }: SnapshotRouteDependen
     new VolumeSession(volumes.of(volume), members.memberOf(volume, context), host)
   return createRouter()
     .openapi(routes.list, async (context) => {
-      const volume = volumes.of(context.req.valid('param').volume)
+      const volume = used(context.req.valid('param').volume, context)
+      // The list has no permissions of its own. It is for the members who may enter the root.
+      await volume.query('entry', { type: 'look', place: { path: '/' }, isLink: false })
       const snapshots: SnapshotList['snapshots'] = []
       for (let from: string | undefined = ''; from !== undefined;) {
         const page: ReplyOf<'snapshots'> = await volume.query('snapshots', { type: 'snapshots', from })

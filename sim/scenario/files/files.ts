@@ -177,7 +177,7 @@ class FilesRun {
     await simulation.runTask(async () => {
       const keyId = this.#key && cheapCipher.idOf(this.#key)
       const consistency = this.#isStrict ? 'strict' : 'close-to-open'
-      await maker!.volumes.make(VOLUME, maker!.member, { ...POLICY, keyId, consistency })
+      await maker!.volumes.make(VOLUME, maker!.member, { ...POLICY, isShared: true, keyId, consistency })
       for (const path of directories) {
         await maker!.volume.execute('entry', { type: 'make-directory', place: { path }, mode: 0o777 })
       }

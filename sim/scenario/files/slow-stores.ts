@@ -5,7 +5,7 @@ import { quantile } from '../../metrics/index.ts'
 import { FILE_ASSUMPTIONS } from '../assumptions.ts'
 import type { Scenario, Section, Sections, ScenarioContext } from '../scenario.ts'
 
-const POLICY = { copiesCount: 3, quorumCount: 2 } as const
+const POLICY = { copiesCount: 3, quorumCount: 2, isShared: true } as const
 const FILES_COUNT = 40
 /** Reads per reader and cycle. */
 const READS_COUNT = 40

@@ -40,7 +40,7 @@ export class LabVolume {
     const goal = { copiesCount: 3, quorumCount: 2 }
     const policy = { ...goal, copiesCount: Math.min(3, hosts.length), goal, isQuorumAuto: !isOldPolicy }
     await simulation.runTask(async () => {
-      await volumes.make(VOLUME, member, { ...policy, ...(this.#offline && { allowsOffline: true }) })
+      await volumes.make(VOLUME, member, { ...policy, isShared: true, ...(this.#offline && { allowsOffline: true }) })
       for (const path of Object.values(this.#directories).flat())
         await volume.execute('entry', { type: 'make-directory', place: { path }, mode: 0o777 })
     }, TASK_MS)

@@ -146,11 +146,13 @@ describe.skipIf(NO_OWNERS || !hasChromium)('the Files and People pages', () => {
     }
     await dialog().getByLabel('Name').fill('home')
     await dialog().getByLabel('Copies').selectOption('2')
+    await dialog().getByLabel('Share with every member').check()
     await dialog().getByLabel('Encrypt').check()
     await ui.checkAccessibility()
     await submit('Create')
     await see('This folder is empty')
     expect(await alice.ask('/xfs/volumes/home')).toMatchObject({ copiesCount: 2, keyId: expect.any(String) })
+    expect(await alice.json('fs', 'stat', 'home:/')).toMatchObject({ mode: 0o755 })
     await untilReachable(bob, 'home')
   })
 

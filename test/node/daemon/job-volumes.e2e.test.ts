@@ -17,7 +17,7 @@ beforeAll(async () => {
   grid = await LiveGrid.start(2, () => {})
   await grid.waitForStores()
   writeFileSync(join(home, 'words.txt'), 'one two three\n')
-  await grid.command(1, (context) => makeVolume(context, 'home', { encrypted: true }))
+  await grid.command(1, (context) => makeVolume(context, 'home', { encrypted: true, shared: true }))
   await grid.command(1, (context) => put(context, [join(home, 'words.txt')], 'home:/', {}))
 })
 afterAll(async () => {

@@ -19,7 +19,7 @@ beforeAll(async () => {
   file = join(left.userDir, 'a.txt')
   writeFileSync(file, 'data')
   await until('both stores are found', async () => (await gone.ask('/xfs/stores')).stores.length === 2)
-  await Promise.all([gone.json('fs', 'mk', 'theirs'), left.json('fs', 'mk', 'ours')])
+  await Promise.all([gone.json('fs', 'mk', 'theirs', '--shared'), left.json('fs', 'mk', 'ours')])
   await gone.json('fs', 'put', file, 'theirs:/')
   // A job on n2 that took over 300 ms would give it the log's vote.
   expect(await gone.run('run', '--where', 'Name == "n1"', '--', 'echo', 'hello')).toMatchObject({ status: 0 })

@@ -30,7 +30,7 @@ test(
     await waitForMembers(grid)
     await laptop.json('join', '--client', (await n1.json('invite')).ticket)
     await n1.text('fs mk home')
-    await n1.text('fs mk scratch')
+    await n1.text('fs mk scratch --shared')
     await n1.text('fs put - scratch:/f', 'old')
     expect((await laptop.run('fs', 'cat', 'scratch:/f')).stdout).toBe('old')
 
@@ -41,7 +41,7 @@ test(
     expect([volumes, unreachable]).toEqual([['home'], undefined])
     expect(await n2.run('fs', 'cat', 'scratch:/f')).toMatchObject({ status: 3 })
 
-    await laptop.json('fs', 'mk', 'scratch')
+    await laptop.json('fs', 'mk', 'scratch', '--shared')
     expect(await laptop.runWith({ stdin: 'new' }, 'fs', 'put', '-', 'scratch:/f')).toMatchObject({ status: 0 })
     await n3.start(CURRENT)
     await until('the stale replica has learned of it', () => hasTombstone(n3), WAIT_MS)

@@ -78,7 +78,7 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
     await until('the laptop lists the job', async () => (await laptop.run('ps')).stdout.includes('sleep'))
     await ok(laptop, 'cancel', id)
 
-    await ok(laptop, 'fs', 'mk', 'notes', '--copies', '1')
+    await ok(laptop, 'fs', 'mk', 'notes', '--copies', '1', '--shared')
     await ok(laptop, 'fs', 'put', laptop.write('note', 'mine\n', 0o600), 'notes:/note')
     await untilServed(alice, 'notes')
     await ok(alice, 'fs', 'chmod', '600', 'notes:/note')
@@ -106,7 +106,7 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
     await refused(carol, 'DENIED', 'vo', 'role', 'carol', 'admin')
     await refused(carol, 'DENIED', 'vo', 'logout', 'laptop', '--member', 'alice')
     await refused(carol, 'EACCES', 'fs', 'cat', 'notes:/note')
-    await ok(laptop, 'fs', 'mk', 'vault', '--copies', '1', '--encrypted')
+    await ok(laptop, 'fs', 'mk', 'vault', '--copies', '1', '--encrypted', '--shared')
     await ok(laptop, 'fs', 'put', laptop.write('public', 'readable\n'), 'vault:/public')
     await refused(carol, 'KEY_REQUIRED', 'fs', 'cat', 'vault:/public')
 

@@ -20,7 +20,7 @@ async function begin(seed: number): Promise<Fixture> {
   await simulation.run(5_000)
   const [maker] = grid.daemons
   await simulation.runTask(async () => {
-    await maker!.volumes.make(VOLUME, maker!.member, { copiesCount: 3, quorumCount: 2 })
+    await maker!.volumes.make(VOLUME, maker!.member, { copiesCount: 3, quorumCount: 2, isShared: true })
     await maker!.volume.execute('entry', { type: 'make-directory', place: { path: '/d' }, mode: 0o777 })
   }, BOUND_MS)
   let [count, content] = [0, '']

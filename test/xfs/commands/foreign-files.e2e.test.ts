@@ -10,7 +10,7 @@ beforeAll(async () => {
   for (const [name, machine] of Object.entries({ ann, bob }))
     machine.configure(JSON.stringify({ name, 'user-name': name, plugins: { aem: { users: false } } }))
   await ann.up()
-  for (const line of ['mk lab', 'touch lab:/f', 'chmod 666 lab:/f']) await ann.json('fs', ...line.split(' '))
+  for (const line of ['mk lab --shared', 'touch lab:/f', 'chmod 666 lab:/f']) await ann.json('fs', ...line.split(' '))
   await bob.up('--join', (await ann.json('invite')).ticket)
   await until('the volume is found', async () => (await bob.run('fs', 'ls', 'lab:/')).status === 0)
   shell(bob.home, 'echo private >private; chmod 600 private; echo open >open; chmod 644 open')

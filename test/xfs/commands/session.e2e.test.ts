@@ -31,7 +31,7 @@ beforeAll(async () => {
   machine = new Machine()
   await machine.up()
   client = await connect({ dataDir: machine.dataDir, userDir: machine.userDir })
-  await fs('mk', 'home')
+  await fs('mk', 'home', '--shared')
   await fs('mkdir', '-p', 'home:/a/b', 'home:/empty')
   await client.write('home:/a/one.txt', Buffer.from('1\n2\n3\n'))
   await client.write('home:/a/two.txt', Buffer.from('4\n'))
@@ -331,13 +331,25 @@ test('an interrupted get resumes unless the file has changed', async () => {
 })
 
 // Keep this test last, because it adds a second node to the grid.
-test('find skips a volume whose root the member cannot read', async () => {
+test('a new volume is closed to another member until its owner runs the command that the refusal names', async () => {
   await fs('mk', 'closed')
   await fs('touch', 'home:/sought', 'closed:/sought')
-  await fs('chmod', '700', 'closed:/')
+  await fs('mkdir', 'closed:/d')
+  await fs('touch', 'closed:/d/key')
+  await fs('chmod', '-R', 'go=', 'closed:/d')
+  await fs('snap', 'create', 'closed', 'monday')
   const other = new Machine()
   onTestFinished(() => other.end())
   await other.up('--join', (await machine.json('invite')).ticket)
   await until('access is denied', async () => (await other.run('fs', 'ls', 'closed:/')).stderr.includes('EACCES'))
   expect(await other.run('fs', 'find', 'name == "sought"')).toMatchObject({ status: 0, stdout: 'home:/sought\n' })
+  for (const line of ['snap ls closed', 'stat closed:/', 'cat closed:/*', 'undelete --list closed:/'])
+    expect((await other.run('fs', ...line.split(' '))).stderr, line).toContain('EACCES')
+
+  const { stderr } = await other.run('fs', 'cat', 'closed:/d/key')
+  const [, owner, command = ''] = /ask (.+?) to run `roost fs (.+?)`/.exec(stderr) ?? []
+  expect((await machine.run('fs', 'stat', 'closed:/')).stdout).toContain(owner)
+  await fs(...command.split(' '))
+  expect(await other.run('fs', 'cat', 'closed:/d/key', 'closed:/sought')).toMatchObject({ status: 0 })
+  expect(await machine.json('fs', 'stat', 'closed:/d/key')).toMatchObject({ mode: 0o640 })
 })

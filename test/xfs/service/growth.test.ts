@@ -11,7 +11,7 @@ async function madeAlone(chosen: { copiesCount?: number; quorumCount?: number } 
   for (const id of fixture.grid.ids.slice(1)) fixture.grid.crash(id)
   await fixture.simulation.run(5_000)
   await fixture.do(({ parts, volumes, reader, writer, member }) =>
-    new Files({ ...parts, volumes, reader, writer }).make({ name: VOLUME, ...chosen }, member),
+    new Files({ ...parts, volumes, reader, writer }).make({ name: VOLUME, isShared: true, ...chosen }, member),
   )
   await fixture.write('/a')
   return fixture

@@ -83,6 +83,7 @@ export function registerChanging(fs: Command, context: CommandContext): void {
     .description('show or change access control lists, using getfacl and setfacl syntax')
     .argument('<path>', PATH)
     .argument('[entries...]', 'entries to set (user:NAME:rw, default:user:NAME:rwx, mask::r) or remove (-user:NAME)')
+    .option('-R, --recursive', 'include everything below a directory; the right X is x for directories and programs')
     .option('--remove-all', 'remove the ACL and the default ACL, like setfacl -b')
     .option('--remove-default', "remove a directory's default ACL")
     .allowUnknownOption()

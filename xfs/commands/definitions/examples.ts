@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 /** Example command lines, without the leading `roost fs`. Each appears in the help of the command that it runs. */
 const EXAMPLES: readonly string[] = [
   'create home',
+  'create sets --shared',
   'create vault --copies 2 --quota 100GiB --encrypted',
   'policy home',
   'policy home --copies 3 --quorum 2',
@@ -73,6 +74,7 @@ const EXAMPLES: readonly string[] = [
   'group home lab bob',
   'acl home:/shared',
   'acl home:/shared user:bob:rwx',
+  'acl -R home:/ user:bob:rX',
   'attr home:/data.csv run=7 -draft',
   'lock --wait 60 home:/backup.lock -- ./backup.sh',
   'locks home:/backup.lock',

@@ -10,7 +10,7 @@ import { PATH, wholeNumber, withMirroring } from './arguments.ts'
 export function registerVolumes(fs: Command, context: CommandContext): void {
   withTuning(fs.command('create'))
     .alias('mk')
-    .description('create a volume')
+    .description('create a volume, which only you can read until you share it')
     .argument('<volume>', 'volume name: 1 to 24 characters from a-z, 0-9 and "-"')
     .option('--copies <count>', 'copies of each file (default: 3; a smaller grid adds them as it grows)', wholeNumber)
     .option(
@@ -19,6 +19,7 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
       quorumOf,
     )
     .option('--quota <size>', 'limit on the total size of the files, for example 100GiB')
+    .option('--shared', 'let every member read it')
     .option('--encrypted', 'encrypt file contents, so that only users with the key can read them')
     .action(async (name: string, options: NewVolumeOptions) =>
       (await import('../volumes.ts')).makeVolume(context, volumeName(name), options),

@@ -8,6 +8,9 @@ export type Right = keyof typeof RIGHTS
 
 export const STICKY = 0o1000
 
+/** The mode of the root of a volume that has not been shared. */
+export const PRIVATE_MODE = 0o700
+
 /** The maximum number of members in one ACL. */
 export const ACCESS_COUNT_MAX = 32
 

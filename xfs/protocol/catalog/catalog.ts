@@ -101,6 +101,7 @@ import {
 import { growthOf, writeGrowthOf, type Growth } from './growth.ts'
 import { AUTHORIZATION_MS, requireSigned, type SignedAuthorization } from './node-authorizations.ts'
 import { staleIsReadOnly } from './posix.ts'
+import { withAdvice } from './refusals.ts'
 
 /** The queries that a stale read may make. Garbage collection, above all, must never act on an old state. */
 const STALE_QUERIES: ReadonlySet<CatalogQuery['type']> = new Set([
@@ -197,7 +198,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       throw new RoostError('DENIED', "only the catalog's leader may make an automatic snapshot")
     if (command.type === 'undelete') admitUndelete(this.#state, command)
     if (command.type === 'delete-key') admitDeleteKey(this.#state, command, peer)
-    admitSnapshotSource(this.#state, command, peer)
+    withAdvice(this.#state, command.by, () => admitSnapshotSource(this.#state, command, peer))
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
     if ('word' in command) this.#requireSession(command, command.word.login)
     if ('loan' in command)
@@ -240,7 +241,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   apply(command: CatalogCommand, context: ApplyContext): CatalogReply {
-    return applyAudited(this.#state, command, context, () => this.#apply(command, context))
+    return withAdvice(this.#state, command.by, () =>
+      applyAudited(this.#state, command, context, () => this.#apply(command, context)),
+    )
   }
 
   #apply(command: CatalogCommand, context: ApplyContext, isInBatch = false): CatalogReply {
@@ -389,6 +392,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   read(query: CatalogQuery, peer: PeerId): CatalogReply {
+    return withAdvice(this.#state, 'by' in query ? query.by : undefined, () => this.#read(query, peer))
+  }
+
+  #read(query: CatalogQuery, peer: PeerId): CatalogReply {
     if (query.type === 'fate') {
       const isRemoved = this.rows.removed.get(query.id) !== undefined
       if (isRemoved || query.id === this.volume?.id) return { type: 'fate', isRemoved }

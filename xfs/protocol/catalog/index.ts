@@ -1,4 +1,5 @@
-export { ACCESS_COUNT_MAX, accessChangesFor, commonMode, withoutStrayMask } from './access.ts'
+export { ACCESS_COUNT_MAX, accessChangesFor, commonMode, PRIVATE_MODE, withoutStrayMask } from './access.ts'
+export { withMemberNames } from './refusals.ts'
 export { ARCHIVED_COUNT_MAX, type ArchiveEntry } from './archive-messages.ts'
 export { receiptsIn, type Receipts } from './fence.ts'
 export { SUBTREE_NUMBERS_COUNT, SUBTREE_TYPES, type SubtreePage } from './subtree.ts'

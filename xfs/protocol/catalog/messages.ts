@@ -96,6 +96,8 @@ export const catalogCommand = shape.union({
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
     ...tuning,
     isAttested: shape.optional(shape.boolean),
+    /** Closes the root to other members. If absent, they can read it. */
+    isPrivate: shape.optional(shape.boolean),
   }),
   /** Changes the policy. Replicas are added or removed in the background. A quota of 0 means no quota. */
   'set-policy': shape.record({

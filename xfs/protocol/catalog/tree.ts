@@ -1,3 +1,4 @@
+import { RoostError } from '../../../overlay/index.ts'
 import { mayUse, STICKY, type Permissions, type Right } from './access.ts'
 import { EntryNames, type EntryName } from './entry-names.ts'
 import { CONTENTS_TIME_FORMAT, formatInUse } from './format.ts'
@@ -23,6 +24,22 @@ export interface ResolvedPath {
 
 export interface ExistingPath extends ResolvedPath {
   readonly inode: number
+}
+
+/** An `EACCES` that says which entry has withheld which right. `path` is the path as requested. */
+export class ClosedEntry extends RoostError {
+  readonly tree: Tree
+  readonly right: Right
+  readonly inode: number
+  readonly path: string
+
+  constructor(tree: Tree, { right, inode, path }: Pick<ClosedEntry, 'right' | 'inode' | 'path'>) {
+    super('EACCES', posixError('EACCES', path).message)
+    this.tree = tree
+    this.right = right
+    this.inode = inode
+    this.path = path
+  }
 }
 
 /** A POSIX directory tree. Every directory except the root has exactly one parent, and there are no cycles. */
@@ -189,7 +206,7 @@ export class Tree {
 
   /** Throws `EACCES` unless the member has the right. */
   require(right: Right, number: number, by: number, path: string): void {
-    if (!this.may(right, number, by)) throw posixError('EACCES', path)
+    if (!this.may(right, number, by)) throw new ClosedEntry(this, { right, inode: number, path })
   }
 
   /** Throws `EPERM` unless the member owns the inode or the volume. */

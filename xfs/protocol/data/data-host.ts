@@ -12,6 +12,7 @@ export interface DataHost {
   readonly audit?: CatalogHost['audit']
   /** `vo` is the fingerprint of the grid's authority. */
   readonly trust: Pick<CatalogHost, 'vo' | 'handovers' | 'requireSession'> & {
+    readonly members?: { list(): readonly { readonly id: PeerId; readonly name: string }[] } | undefined
     readonly isNodeRemoved?: ((node: PeerId) => boolean) | undefined
   }
   readonly policy: Pick<Policy, 'authorize'>

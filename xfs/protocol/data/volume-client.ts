@@ -16,6 +16,7 @@ import {
   DELEGATION_MS,
   formatOf,
   STORAGE_COMMANDS,
+  withMemberNames,
   type CatalogCommand,
   type CatalogQuery,
   type CatalogReply,
@@ -162,7 +163,7 @@ export class Volume {
     try {
       return expected(type, await this.#withCatalog(() => this.#catalog.read(query, { timeoutMs: ASK_MS })))
     } catch (thrown) {
-      throw this.#explain(thrown)
+      throw this.#explain(thrown, 'by' in query ? query.by : undefined)
     }
   }
 
@@ -183,7 +184,7 @@ export class Volume {
     } catch (thrown) {
       if (['upgrade', 'begin-merge'].includes(command.type) && asRoostError(thrown).code === 'MESSAGE_MALFORMED')
         throw catalogOutdated(this.name)
-      throw this.#explain(thrown)
+      throw this.#explain(thrown, command.by)
     }
   }
 
@@ -378,8 +379,10 @@ export class Volume {
     return ask()
   }
 
-  /** Restates an error about the replica group in terms of the volume. Returns other errors unchanged. */
-  #explain(thrown: unknown): unknown {
+  /** Restates an error about the replica group in terms of the volume, and names the members in a refusal. */
+  #explain(thrown: unknown, member?: PeerId): unknown {
+    if (member !== undefined && thrown instanceof RoostError && thrown.code === 'EACCES')
+      return withMemberNames(thrown, member, this.#host.trust.members?.list() ?? [])
     if (isDissolved(thrown))
       return new RoostError('VOLUME_NOT_FOUND', `volume ${this.name} was removed`, { cause: thrown })
     const isUnreachable = thrown instanceof RoostError && thrown.code === 'GROUP_UNREACHABLE'

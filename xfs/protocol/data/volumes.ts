@@ -23,6 +23,7 @@ import {
   type CatalogCommand,
   type CatalogHost,
   type Tuning,
+  PRIVATE_MODE,
 } from '../catalog/index.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import { findLeaderless } from './availability.ts'
@@ -61,6 +62,8 @@ export interface VolumePolicy extends Tuning {
   readonly quotaBytes?: number | undefined
   /** The id of the encryption key, if the volume is to be encrypted. */
   readonly keyId?: Uint8Array | undefined
+  /** Whether every member may read the volume. Default: only its owner may. */
+  readonly isShared?: boolean | undefined
 }
 
 export interface VolumeListing {
@@ -257,7 +260,7 @@ export class Volumes {
   async make(name: string, { id: by, word, statement = '' }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
-    const { quotaBytes, keyId, goal, isQuorumAuto = false, trashMs, where, allowsOffline, ...rest } = policy
+    const { quotaBytes, keyId, goal, isQuorumAuto = false, trashMs, where, allowsOffline, isShared, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
       by,
@@ -269,14 +272,16 @@ export class Volumes {
       ...rest,
       ...(quotaBytes !== undefined && { quotaBytes }),
       ...(keyId && { keyId }),
+      ...(!isShared && { isPrivate: true }),
     }
     // The catalog checks the policy too, but a rejection there would leave an empty replica group behind.
     this.#host.policy.authorize(creationRequest(found))
     const volume = await this.#createVolume(name, found, statement)
     try {
+      if (!isShared) await confirmPrivate(volume, found)
       await this.#configure(volume, found, { goal, isQuorumAuto, trashMs, where, allowsOffline })
     } catch (thrown) {
-      // Without its settings, the volume would store data on any machine, or only seem to work offline or keep a trash.
+      // Without its settings, the volume could be open, store data on any machine, or only seem to work offline or keep a trash.
       await volume
         .execute('done', { type: 'remove-volume', by, atMs: found.atMs, id: found.id })
         .catch((cause: unknown) => {
@@ -374,6 +379,16 @@ export class Volumes {
       if (runtime.nowMs > untilMs) throw new RoostError('EEXIST', `another machine is creating volume ${name}`)
       await sleep(RECREATE_MS)
     }
+  }
+}
+
+/** Closes a new volume's root by a command that all releases know, since replicas before 0.5 ignore `isPrivate`. */
+async function confirmPrivate(volume: Volume, { by, atMs }: CatalogCommand): Promise<void> {
+  try {
+    await volume.execute('entry', { type: 'set', by, atMs, place: { path: '/' }, mode: PRIVATE_MODE })
+  } catch (thrown) {
+    // The grid's policy may let a member create a volume, but not write to it.
+    if (asRoostError(thrown).code !== 'DENIED') throw thrown
   }
 }
 

@@ -70,6 +70,8 @@ export async function answerCall(
   const call = mountCall(decoded(await readCall(context)), 'call')
   switch (call.type) {
     case 'describe': {
+      // The kernel passes on no advice, so refuse a closed volume before it is mounted.
+      if (call.isFirst) await volume.query('entry', { type: 'look', place: { path: '/' }, isLink: false })
       if (call.isFirst && !volume.isStale) await prepareMount(volume, keeper)
       const described = await describeVolume(dependencies, volume)
       // The daemon cannot read a guest's files. A job's next attempt may start elsewhere before a replay.

@@ -173,7 +173,7 @@ function useWriteRefusal({ volume, path }: Location): string | undefined {
   if (!data?.refusal || data.refusal.code === 'EDQUOT') return undefined
   const { code, message, hint } = data.refusal
   return code === 'EACCES'
-    ? 'You do not have permission to change this folder.'
+    ? `You do not have permission to change this folder; ${hint}.`
     : `You cannot change this folder: ${message.replace(`${probe}: `, '')}; ${hint}.`
 }
 

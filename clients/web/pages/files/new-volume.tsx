@@ -10,6 +10,7 @@ export function NewVolumeDialog({ onClose }: { readonly onClose: () => void }): 
   const [name, setName] = useState('')
   const [copies, setCopies] = useState('')
   const [isEncrypted, setEncrypted] = useState(false)
+  const [isShared, setShared] = useState(false)
   const storesCount = useQuery<StoreList>('/xfs/stores').data?.stores.length
   const volume = name.trim()
   const create = async (): Promise<void> => {
@@ -17,6 +18,7 @@ export function NewVolumeDialog({ onClose }: { readonly onClose: () => void }): 
       name: volume,
       copies: Number(copies) || undefined,
       isEncrypted,
+      isShared,
     })
     toast(`Created volume ${volume}`)
     navigate(href(['files', volume]))
@@ -45,6 +47,12 @@ export function NewVolumeDialog({ onClose }: { readonly onClose: () => void }): 
       {(copies === '1' || storesCount === 1) && (
         <Notice tone="warning">With only one copy, losing a machine loses the files stored on it.</Notice>
       )}
+      <Checkbox
+        label="Share with every member"
+        value={isShared}
+        onChange={setShared}
+        hint={isShared ? 'Every member can read it. Only you can write to it.' : 'Only you can read it.'}
+      />
       <Checkbox
         label="Encrypt the files"
         value={isEncrypted}

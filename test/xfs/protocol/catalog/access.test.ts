@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest'
+import { asRoostError, RoostError } from '../../../../overlay/index.ts'
 import { accessText, changeOf } from '../../../../xfs/commands/access.ts'
 import { mayUse, withoutStrayMask, type AccessChange, type Right } from '../../../../xfs/protocol/catalog/access.ts'
+import { withMemberNames } from '../../../../xfs/protocol/catalog/refusals.ts'
 import { foundIn, CatalogFixture, OTHER, OWNER, STORE } from './catalog-fixture.ts'
 
 const place = (path: string) => ({ place: { path } })
@@ -139,5 +141,50 @@ describe('a group', () => {
     expect(write).toThrow(fails('EACCES'))
     setAccess(fixture, '/d/f', 'g::rw')
     expect(write()).toHaveProperty('entry.sizeBytes', 2)
+  })
+})
+
+describe('a refusal', () => {
+  const hintOf = (run: () => unknown): string => {
+    try {
+      run()
+    } catch (thrown) {
+      return asRoostError(thrown).hint.replaceAll(OWNER, 'OWNER').replaceAll(OTHER, 'OTHER')
+    }
+    throw new Error('it was allowed')
+  }
+  const open = (fixture: CatalogFixture, path: string): string =>
+    hintOf(() => fixture.query({ type: 'open', by: OTHER, ...place(path) }))
+
+  test('says the same about every path of a volume that was created private', () => {
+    const fixture = new CatalogFixture({ isPrivate: true })
+    fixture.write('/f', 1)
+    expect(open(fixture, '/f')).toContain('ask OWNER to run `roost fs acl -R home:/ user:OTHER:rX`')
+    for (const path of ['/missing', '/']) expect(open(fixture, path)).toBe(open(fixture, '/f'))
+    expect(open(fixture, '/.snap/monday/f')).toContain('take a new snapshot')
+  })
+
+  test('names the closed entry, also behind a link, unless the member could not find it', () => {
+    const fixture = new CatalogFixture()
+    fixture.execute({ type: 'make-directory', ...place('/a b'), mode: 0o711 })
+    fixture.execute({ type: 'make-directory', ...place('/a b/hidden'), mode: 0o700 })
+    fixture.execute({ type: 'make-link', ...place('/to-hidden'), target: '/a b/hidden/f' })
+    fixture.execute({ type: 'make-link', ...place('/to-key'), target: 'key' })
+    fixture.write('/key', 1)
+    fixture.execute({ type: 'set', ...place('/key'), mode: 0o600 })
+    expect(open(fixture, '/a b/hidden/f')).toContain("`roost fs acl -R 'home:/a b/hidden' user:OTHER:rX`")
+    expect(open(fixture, '/to-key')).toBe('ask OWNER to run `roost fs acl home:/key user:OTHER:rX`')
+    expect(open(fixture, '/to-hidden')).not.toContain('hidden')
+    expect(hintOf(() => fixture.write('/new', 1, { by: OTHER }))).toContain('-R home:/ user:OTHER:rwX`')
+  })
+
+  test.each([
+    [['ann', 'bob'], 'ask ann: user:bob'],
+    [['ann', 'Bob B'], `ask ann: user:${OTHER}`],
+    [['ann', 'ann'], `ask ann (${OWNER.slice(0, 14)}): user:${OTHER}`],
+  ])('uses the names %j only if a command can take them', (names, hint) => {
+    const roster = [OWNER, OTHER].map((id, at) => ({ id, name: names[at]! }))
+    const error = new RoostError('EACCES', '', { hint: `ask ${OWNER}: user:${OTHER}` })
+    expect(withMemberNames(error, OTHER, roster).hint).toBe(hint)
   })
 })

@@ -44,6 +44,7 @@ export interface CatalogFixtureOptions {
   readonly quotaBytes?: number
   readonly quorumCount?: number
   readonly isAttested?: boolean
+  readonly isPrivate?: boolean
   /** The VO's policy. */
   readonly authorize?: CatalogHost['policy']['authorize']
   readonly host?: Partial<CatalogHost>

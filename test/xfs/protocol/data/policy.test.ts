@@ -59,6 +59,31 @@ test('a file in a sealed volume cannot be overwritten, appended to or truncated,
   await fixture.write('/f')
 })
 
+test.each([
+  [{}, 0o700],
+  [{ isShared: true }, 0o755],
+])('the root of a volume made with %j has its mode from the first command on', async (sharing, mode) => {
+  const fixture = new VolumeFixture()
+  await fixture.simulation.run(5_000)
+  const execute = vi.spyOn(fixture.grid.daemons[0]!.volumes.of(VOLUME), 'execute')
+  await fixture.do(({ volumes, member }) =>
+    volumes.make(VOLUME, member, { copiesCount: 2, quorumCount: 2, ...sharing }),
+  )
+  expect(await execute.mock.results[0]!.value).toMatchObject({ entry: { mode } })
+})
+
+test('a new volume is private even if its replicas ignore that field', async () => {
+  const fixture = new VolumeFixture()
+  await fixture.simulation.run(5_000)
+  const volume = fixture.grid.daemons[0]!.volumes.of(VOLUME)
+  const execute = volume.execute.bind(volume)
+  vi.spyOn(volume, 'execute').mockImplementation((type, command) =>
+    execute(type, command.type === 'found' ? { ...command, isPrivate: false } : command),
+  )
+  await fixture.do(({ volumes, member }) => volumes.make(VOLUME, member, { copiesCount: 2, quorumCount: 2 }))
+  expect(fixture.grid.catalog?.describe(1).mode).toBe(0o700)
+})
+
 test('a new volume whose placement cannot be set is removed, so that its name is free', async () => {
   const fixture = new VolumeFixture()
   await fixture.simulation.run(5_000)

@@ -28,7 +28,7 @@ export class VolumeFixture {
     for (const id of fixture.grid.ids.slice(6 - awayCount)) fixture.grid.crash(id)
     await fixture.simulation.run(5_000)
     await fixture.do(({ volumes, member }) =>
-      volumes.make(VOLUME, member, { copiesCount: 2, quorumCount: 2, ...policy }),
+      volumes.make(VOLUME, member, { copiesCount: 2, quorumCount: 2, isShared: true, ...policy }),
     )
     return fixture
   }

@@ -48,7 +48,7 @@ export class OfflineGrid {
     const replication = { copiesCount: 3, quorumCount: 2 }
     await offline.run(async () => {
       const chosen = { ...replication, goal: replication, isQuorumAuto: true, allowsOffline: true, ...policy }
-      await volumes.make(VOLUME, member, chosen)
+      await volumes.make(VOLUME, member, { ...chosen, isShared: true })
       await volume.execute('entry', { type: 'make-directory', place: { path: '/d' }, mode: 0o777 })
     })
     await offline.simulation.run(5_000)

@@ -89,6 +89,7 @@ function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): Vi
     case 'stat':
       return {}
     case 'details': {
+      tree.require('enter', ROOT, by, path)
       const { group, members = {}, defaults } = describeInode(state, inode, tree)
       return {
         ...(target && { target }),

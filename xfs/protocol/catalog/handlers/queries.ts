@@ -7,7 +7,7 @@ import { LOCK_END } from '../lock-ranges.ts'
 import { HELD_COUNT_MAX, LOCKS_COUNT_MAX, type CatalogQuery, type CatalogReply } from '../messages.ts'
 import { posixError } from '../posix.ts'
 import type { Volume } from '../rows.ts'
-import type { ExistingPath, Tree } from '../tree.ts'
+import { ROOT, type ExistingPath, type Tree } from '../tree.ts'
 import { describeInode, entryReply, entryReplyWithDeadlines, locateExtents, summarizeInode } from './replies.ts'
 import type { CatalogState } from './state.ts'
 import { listSubtree } from './subtree-query.ts'
@@ -26,7 +26,9 @@ export function answerPathQuery(
   state.requireAllowed('fs.read', query.by, peer)
   // An unknown member gets a number that matches no owner.
   const by = state.peers.find(query.by) ?? -1
-  const { tree, place } = state.enterTree(query.place, by)
+  // The root has no parent that could hide its attributes and ACL.
+  state.tree.require('enter', ROOT, by, query.place.path)
+  const { tree, place } = state.selectTree(query.place)
   const resolved = tree.findExisting(place, by, { isLink: query.type === 'look' && query.isLink })
   if (query.type === 'look')
     return withDamage(

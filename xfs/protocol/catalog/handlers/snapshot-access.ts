@@ -1,8 +1,7 @@
 import type { PeerId } from '../../../../overlay/index.ts'
 import type { CatalogCommand, Place } from '../messages.ts'
-import { posixError } from '../posix.ts'
 import { leadsToSnapshots } from '../snapshots.ts'
-import { ROOT } from '../tree.ts'
+import { ClosedEntry, ROOT } from '../tree.ts'
 import type { CatalogState } from './state.ts'
 
 /**
@@ -15,7 +14,7 @@ export function admitSnapshotSource(state: CatalogState, command: CatalogCommand
   if (state.tree.may('enter', ROOT, state.peers.find(command.by) ?? -1)) return
   // The refusal would tell the sender what the member may do.
   if (peer !== undefined) state.authorizations.require(peer, command.by, state.atMs)
-  throw posixError('EACCES', source.path)
+  throw new ClosedEntry(state.tree, { right: 'enter', inode: ROOT, path: source.path })
 }
 
 function sourceOf(command: CatalogCommand): Place | undefined {

@@ -1,5 +1,6 @@
 import { RoostError, type ApplyContext, type PeerId } from '../../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX, volumeNameOf } from '../../objects.ts'
+import { PRIVATE_MODE } from '../access.ts'
 import type { CatalogReply } from '../messages.ts'
 import type { Volume } from '../rows.ts'
 import { ROOT } from '../tree.ts'
@@ -22,7 +23,7 @@ const QUORUM_NOTICE_MS = 10 * 60_000
 
 export function createVolume(
   state: CatalogState,
-  { type: _type, by, atMs, word, ...volume }: CommandOf<'found'>,
+  { type: _type, by, atMs, word, isPrivate, ...volume }: CommandOf<'found'>,
   context: Pick<ApplyContext, 'peer' | 'atMs'>,
 ): CatalogReply {
   state.requireUndissolved()
@@ -34,7 +35,7 @@ export function createVolume(
   const times = { modifiedMs: atMs, changedMs: atMs }
   state.tree.setInode(ROOT, {
     type: 'directory',
-    mode: 0o755,
+    mode: isPrivate ? PRIVATE_MODE : 0o755,
     owner,
     linksCount: 2,
     sizeBytes: 0,
