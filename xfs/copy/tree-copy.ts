@@ -235,7 +235,8 @@ export class TreeCopy {
     // A moved file takes the place of the old one, as after a rename. A directory keeps its other entries.
     if (!limit || widens || (isExtended && isMove && source.type === 'file')) return source
     const { limited, isStricter } = limitedBy(source, limit, this.#rules)
-    if (isReported && isStricter) tally.keptStricter?.()
+    // A root is usually stricter than its source, and the advice to widen it would share the whole volume.
+    if (isReported && isStricter && limit.path !== '/') tally.keptStricter?.()
     return limited
   }
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { commonMode, FILE_TYPE, type HiddenAccess } from '../protocol/index.ts'
+import { commonMode, FILE_TYPE, ROOT, type HiddenAccess } from '../protocol/index.ts'
 import type { FileTable } from './files/index.ts'
 import { errnoOf } from './fuse/index.ts'
 import { Lookalikes } from './lookalikes.ts'
@@ -82,6 +82,7 @@ export class AccessHeirs {
   /** Handles a mode that comes from a file that the thread is copying, as in `cp -p`. Returns the mode to set. */
   async beforeChmod(heir: Inode, mode: number, thread: number): Promise<number> {
     if (heir.stat.isForeign) return mode
+    if (heir.id === ROOT) return this.#beforeRootChmod(heir, mode)
     if (!isFile(heir)) return this.#beforeDirectoryChmod(heir, mode)
     const predecessor = this.#session.cache.get(this.#created.get(heir.id) ?? 0)
     if (predecessor?.stat.linksCount && shownModes(predecessor).includes(mode))
@@ -94,6 +95,14 @@ export class AccessHeirs {
     if (!original) return this.#inheritFromLookalike(heir, mode)
     this.#createdFrom.delete(heir.id)
     return this.#inherit(heir, original, mode, { isChmod: true })
+  }
+
+  /** Keeps a private volume closed. `rsync -a`, `cp -a` and `tar` give their destination the mode of their source. */
+  #beforeRootChmod({ stat }: Inode, mode: number): number {
+    const kept = (stat.mode & 0o007) === 0 ? mode & (stat.mode | ~0o077) : mode
+    if (kept !== mode)
+      this.#session.log("the volume's root stays closed to other members; share it with `roost fs chmod`")
+    return kept
   }
 
   /** Handles an entry that is created with its original's mode and then gets its time, like a directory in `rsync -a`. */

@@ -9,6 +9,17 @@ const { O_APPEND, O_RDONLY, O_WRONLY } = constants
 /** The offset of the size in the reply to `getattr`. */
 const SIZE_AT = 24
 
+test.each([
+  [0o700, 0o755, 0o700],
+  [0o750, 0o775, 0o750],
+  [0o755, 0o777, 0o777],
+])('a program cannot open a private volume by copying a mode to its root (%#)', async (before, mode, after) => {
+  const volume = new MemoryVolume()
+  volume.fixture.execute({ type: 'set', place: { path: '/' }, mode: before })
+  await (await volume.mount()).call('setattr', 1, { metadata: { mode } })
+  expect(volume.fixture.catalog.describe(1).mode).toBe(after)
+})
+
 describe('a file that is replaced while it is open', () => {
   test('keeps its contents, size and node for each reader, also after its map has expired', async () => {
     const volume = new MemoryVolume()

@@ -190,7 +190,7 @@ class Import {
     const wanted = isExtended ? this.#completed(source, existing) : source
     if (this.#widens) return wanted
     const { limited, isStricter } = limitedBy(wanted, existing, { isExtended })
-    if (isStricter) this.#tally.keptStricter()
+    if (isStricter && existing.path !== '/') this.#tally.keptStricter()
     return limited
   }
 

@@ -1,4 +1,10 @@
-import { asRoostError, type VolumeGrant, type PeerId, type AbortSignalLike } from '../../../overlay/index.ts'
+import {
+  asRoostError,
+  RoostError,
+  type VolumeGrant,
+  type PeerId,
+  type AbortSignalLike,
+} from '../../../overlay/index.ts'
 import { UNKNOWN_SIGNER, type Capability } from '../capability.ts'
 import {
   receiptsIn,
@@ -95,9 +101,7 @@ export class VolumeSession {
     query: OmitFromEach<CatalogQuery, 'by'>,
   ): Promise<ReplyOf<Type>> {
     const request = { ...query, by: this.#member.id } as CatalogQuery
-    return this.#withAuthorization(() =>
-      this.#volume.withRecall(this.#member.id, () => this.#catalog.query(type, request)),
-    )
+    return this.#request(() => this.#catalog.query(type, request))
   }
 
   execute<Type extends CatalogReply['type']>(
@@ -108,9 +112,7 @@ export class VolumeSession {
     const request = { ...command, by: this.#member.id, atMs: this.#atMs } as CatalogCommand
     if (receiptsIn(request).some((one) => 'extents' in one && one.extents.some(({ stores }) => stores.length === 1)))
       this.hasSingleCopy ||= this.#volume.keepsSeveralCopies
-    return this.#withAuthorization(() =>
-      this.#volume.withRecall(this.#member.id, () => this.#catalog.execute(type, request, signal)),
-    )
+    return this.#request(() => this.#catalog.execute(type, request, signal))
   }
 
   /** Yields the entries at and below a path, with their copies in archives. */
@@ -157,6 +159,16 @@ export class VolumeSession {
         if (other === shown && !isMoving) throw thrown
         shown = other
       }
+  }
+
+  /** Runs a query or command. A job's failure is reported without a hint, so its refusal says what to do itself. */
+  async #request<Result>(send: () => Promise<Result>): Promise<Result> {
+    try {
+      return await this.#withAuthorization(() => this.#volume.withRecall(this.#member.id, send))
+    } catch (cause) {
+      const { code, message, hint } = asRoostError(cause)
+      throw code === 'EACCES' && this.#member.loan ? new RoostError(code, `${message}; ${hint}`, { cause }) : cause
+    }
   }
 
   /** Runs a catalog request. If this node is not authorised yet, presents the member's credentials and retries. */

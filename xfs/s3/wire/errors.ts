@@ -91,7 +91,7 @@ export function asS3Error(thrown: unknown): S3Error {
   // A catalog from before format 3 rejects queries about keys as malformed. Its errors carry no data.
   if (code === 'MESSAGE_MALFORMED' && message.includes('.type: expected'))
     return new S3Error('NotImplemented', "the volume's catalog is on a node with an older roost; upgrade that node")
-  // The hints of POSIX errors are about the flags of `roost fs`.
-  const text = /^E[A-Z]+$/.test(code) ? message : `${message}; ${hint}`
+  // The hints of other POSIX errors than a refusal are about the flags of `roost fs`.
+  const text = /^E[A-Z]+$/.test(code) && code !== 'EACCES' ? message : `${message}; ${hint}`
   return new S3Error(BY_CODE[code] ?? BY_EXIT[exitCode] ?? 'InternalError', text)
 }

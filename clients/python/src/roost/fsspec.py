@@ -331,5 +331,6 @@ def _os_errors(path: str) -> Iterator[None]:
     except RoostError as error:
         if (number := getattr(errno, _ERRNO_NAMES.get(error.code, error.code), None)) is None:
             raise
-        message = f"{error.message}; {error.hint}" if error.code in _ERRNO_NAMES else error.message
+        has_advice = error.code in _ERRNO_NAMES or error.code == "EACCES"
+        message = f"{error.message}; {error.hint}" if has_advice else error.message
         raise OSError(number, message, path) from None
