@@ -18,7 +18,7 @@ export function withAdvice<Result>(state: CatalogState, member: PeerId | undefin
     return run()
   } catch (thrown) {
     if (!(thrown instanceof ClosedEntry) || member === undefined) throw thrown
-    throw new RoostError(thrown.code, thrown.message, { hint: adviceFor(state, thrown, member) })
+    throw new RoostError(thrown.code, thrown.message, { hint: adviceFor(state, thrown as ClosedEntry, member) })
   }
 }
 

@@ -27,6 +27,7 @@ export function answerHistoryQuery(
 ): CatalogReply {
   state.requireAllowed('fs.read', query.by, peer)
   const by = state.peers.find(query.by) ?? -1
+  state.tree.require('enter', ROOT, by, query.path)
   return query.type === 'trash' ? listTrash(state, query, by) : listChanges(state, query, by)
 }
 
