@@ -1,6 +1,9 @@
 import { posix } from 'node:path'
 import { readSystemFile } from './system-file.ts'
 
+/** The unlisted entry that holds the files of a job's mount, which looks empty from outside the job. */
+export const COVERED_NAME = '.roost-files'
+
 /** A directory of a volume that is mounted on this machine. */
 export interface VolumeMount {
   readonly directory: string
@@ -42,7 +45,9 @@ function parseMountTable(table: string): { readonly directory: string; readonly 
     const [, volume, path] = /^([a-z0-9-]+):(\/.*)$/s.exec(source) ?? []
     if (type !== 'fuse.roost' || volume === undefined || path === undefined) return [{ directory }]
     // A bind mount shows only the part of the file system below `root`.
-    const mount = { directory, volume, path: posix.resolve(path, `.${root}`), isReadOnly: options.startsWith('ro') }
+    const [, first, ...rest] = root.split('/')
+    const below = first === COVERED_NAME ? rest.join('/') : `.${root}`
+    const mount = { directory, volume, path: posix.resolve(path, below), isReadOnly: options.startsWith('ro') }
     return [{ directory, mount }]
   })
 }

@@ -39,6 +39,8 @@ export interface MountRequest {
   /** An empty local directory. It is created if it is missing. */
   readonly directory: string
   readonly isReadOnly?: boolean | undefined
+  /** Makes `directory` look empty. The files are in its unlisted entry `.roost-files`. */
+  readonly isCovered?: boolean | undefined
   /**
    * Suspends the mount whenever the time in `leaseFile`, in seconds since boot, has passed. If one of `endFiles` exists
    * then, its unsaved writes are discarded.

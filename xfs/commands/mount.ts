@@ -172,6 +172,7 @@ async function serve(
     headers: async (isStale) =>
       order.headers ?? (files = isStale ? new GridFiles(context) : files).headers(target.volume),
     fence: order.fence,
+    isCovered: order.isCovered,
     recoveryDirectory: order.recoveryDirectory ?? resolve(context.stateDir ?? homedir(), RECOVERED_DIRECTORY),
     timeoutMs: timeoutOf(options),
     isReadOnly: options.readOnly === true || options.stale === true,

@@ -30,7 +30,7 @@ import { ReachedInodes } from './reached-inodes.ts'
 import { Removers } from './removers.ts'
 import { hasSeveralNames, writable, type Caller, type Inode, type Name, type Session } from './session/index.ts'
 
-const ROOT_NODE = 1
+export const ROOT_NODE = 1
 const STATUS_NODE = Number.MAX_SAFE_INTEGER
 const [SET_UID, SET_GID, GROUP_EXECUTE] = [0o4000, 0o2000, 0o010]
 const RENAME_NOREPLACE = 1

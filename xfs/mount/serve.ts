@@ -2,6 +2,7 @@ import { addAbortListener } from 'node:events'
 import { asRoostError } from '../../overlay/index.ts'
 import { OFFLINE_WARNING, posixError, ROOT, type MountedVolume } from '../protocol/index.ts'
 import { attach, detach, passFence, type MountOrder, type MountStatus } from './control/index.ts'
+import { coveredCache, coverOperations } from './cover.ts'
 import { FileSystem, type Ownership } from './file-system.ts'
 import { foreignUid } from './foreign-files.ts'
 import { answer, openDevice } from './fuse/index.ts'
@@ -18,7 +19,7 @@ import {
 const TICK_MS = 1_000
 const UPGRADE_MS = 60_000
 
-export interface ServeOptions extends LinkOptions, SessionOptions, Pick<MountOrder, 'fence'> {
+export interface ServeOptions extends LinkOptions, SessionOptions, Pick<MountOrder, 'fence' | 'isCovered'> {
   readonly directory: string
   readonly isReadOnly: boolean
   readonly ownership: Ownership
@@ -29,7 +30,7 @@ export interface ServeOptions extends LinkOptions, SessionOptions, Pick<MountOrd
 
 /** Mounts a volume and serves it until it is unmounted. This process must not use the mount itself. */
 export async function serveMount(options: ServeOptions): Promise<MountStatus> {
-  const { volume, path, directory, ownership, signal, fence, log } = options
+  const { volume, path, directory, ownership, signal, fence, isCovered, log } = options
   let keepUnsaved: (() => Promise<unknown>) | undefined = undefined
   const { session, root } = await openSession({
     ...options,
@@ -46,7 +47,9 @@ export async function serveMount(options: ServeOptions): Promise<MountStatus> {
       allowsOthers: ownership.isShared || ownership.uid !== process.getuid?.(),
     }),
   )
-  const fileSystem = new FileSystem(session, device, root, { ...ownership, foreignUid: foreignUid() })
+  const kernel = isCovered ? coveredCache(device) : device
+  const fileSystem = new FileSystem(session, kernel, root, { ...ownership, foreignUid: foreignUid() })
+  const operations = isCovered ? coverOperations(fileSystem.operations) : fileSystem.operations
   keepUnsaved = () => fileSystem.keepUnsaved('the job lost its lease')
   const onError = (thrown: unknown): void => log(asRoostError(thrown).message)
   const timer = setInterval(() => fileSystem.tick(), TICK_MS)
@@ -55,7 +58,7 @@ export async function serveMount(options: ServeOptions): Promise<MountStatus> {
   }, UPGRADE_MS)
   const warning = `the catalog of volume ${volume} has an older format, so a program can read parts of two versions of a file that is replaced while it is open; upgrade roost on all machines that hold the catalog`
   await new Promise<void>((resolve) => {
-    void device.serve((message) => answer(fileSystem.operations, message, onError)).then(resolve)
+    void device.serve((message) => answer(operations, message, onError)).then(resolve)
     addAbortListener(signal, () => void detach(directory, { isLazy: true }).catch(onError).then(resolve))
     options.onMounted(session.volume.isOffline ? OFFLINE_WARNING : session.isOutdated ? warning : undefined)
   })

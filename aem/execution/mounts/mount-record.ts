@@ -9,9 +9,9 @@ import { findProgram, signalPrefix } from '../system/index.ts'
 
 /** A unit's mounts. It is stored in the unit's directory before the first is made, so a later daemon can release them. */
 export interface MountRecord {
-  /** The private directory that holds the mount points. */
+  /** The private directory that holds the mount points, which are named after their indexes in `binds`. */
   readonly root: string
-  /** Each mount point, the unit's path for it, and the `VOLUME:/PATH` that it shows. */
+  /** Where each mount's files are, the unit's path for them, and their `VOLUME:/PATH`. */
   readonly binds: readonly (SharedMount & { readonly name: string })[]
   /** For a unit that is not isolated: the command prefix that adds the mounts to its view of the host. */
   readonly hostView: readonly string[]

@@ -1,7 +1,7 @@
 import { lstat, mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, relative, resolve } from 'node:path'
-import { listVolumeMounts } from '../../../lib/common/index.ts'
+import { COVERED_NAME, listVolumeMounts } from '../../../lib/common/index.ts'
 import type { GrantedMounts } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { pathsOverlap } from '../../protocol/index.ts'
@@ -21,11 +21,10 @@ export async function mountVolumes(unit: Unit, directory: UnitDirectory, service
     else if (confinement && isBelow(path, '/tmp')) await makeMountPoint(directory.tmp, relative('/tmp', path))
     hideShares(unit, path)
   }
-  // Outside the data directory, which users back up and delete recursively.
   const root = await mkdtemp(join(await realpath(tmpdir()), 'roost-mounts-'))
   const binds = mounts.map((mount, index) => ({
     name: `${mount.volume}:${mount.path}`,
-    source: join(root, String(index)),
+    source: join(root, String(index), COVERED_NAME),
     path: resolve(directory.visibleWork, mount.directory),
     isWritable: !mount.isReadOnly,
   }))
@@ -47,6 +46,7 @@ export async function mountVolumes(unit: Unit, directory: UnitDirectory, service
         path,
         directory: join(root, String(index)),
         isReadOnly,
+        isCovered: true,
         account: confinement?.user,
         fence: unit.order.service?.standby ? directory.fence : undefined,
       })
@@ -63,19 +63,21 @@ export async function unmountVolumes(
   service: GrantedMounts | undefined,
 ): Promise<string[]> {
   const mounted = new Set(listVolumeMounts().map(({ directory }) => directory))
+  const points = binds.map((_, index) => join(root, String(index)))
   const losses = await Promise.all(
-    binds.map(async ({ name, source, isWritable }) => {
-      const failure = await service?.release(source).then(
+    binds.map(async ({ name, isWritable }, index) => {
+      const point = points[index]!
+      const failure = await service?.release(point).then(
         () => undefined,
         (thrown: unknown) => asRoostError(thrown).message,
       )
       const problem =
-        failure ?? (service && mounted.has(source) ? undefined : 'the mount ended without confirming its writes')
+        failure ?? (service && mounted.has(point) ? undefined : 'the mount ended without confirming its writes')
       return isWritable && problem !== undefined ? [`${name}: ${problem}`] : []
     }),
   )
   // Never recursively: if a volume were still mounted, that would delete its files.
-  for (const path of [...binds.map(({ source }) => source), root]) await rmdir(path).catch(() => {})
+  for (const path of [...points, root]) await rmdir(path).catch(() => {})
   return losses.flat()
 }
 

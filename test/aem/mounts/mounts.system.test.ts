@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import {
   existsSync,
   lstatSync,
@@ -67,6 +67,20 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
     await until('the job has started', () => existsSync(flag))
     return { id, go: () => rmSync(flag) }
   }
+
+  test("cleaning the worker's temporary directory leaves a mounted volume alone", async () => {
+    const { id, go } = await start(
+      'cleaned',
+      'mkdir work/d && mv work/cleaned work/d/ && mv work/d/cleaned work/ && rmdir work/d',
+    )
+    const root = dirname(jobMounts()[0]!)
+    expect(execFileSync('find', [root, '-mindepth', '2', '-print', '-delete'], { encoding: 'utf8' })).toBe('')
+    expect(spawnSync('rm', ['-rf', root], { encoding: 'utf8' }).stderr).toContain('busy')
+    go()
+    expect(await here.run('wait', id)).toMatchObject({ status: 0 })
+    expect(await stored('cleaned')).toBe('before\n')
+    expect(await stored('a b/in')).toBe('input\n')
+  })
 
   test.each(['n1', 'n2'])('exit 143 is not taken for a signal on %s', async (node) => {
     const job = { run: 'exit 143', mounts: ['work:/'], where: `Name == "${node}"` }

@@ -171,7 +171,9 @@ test('the mount table tells which volume a path is in', () => {
   const table = String.raw`1 0 8:1 / / rw - ext4 /dev/sda rw
 2 1 0:5 / /my\040grid rw,nosuid shared:1 - fuse.roost home:/a\040b rw
 3 2 0:6 / /my\040grid/tmp rw - tmpfs tmpfs rw
-4 1 0:5 /sub /bound ro - fuse.roost home:/ rw`
+4 1 0:5 /sub /bound ro - fuse.roost home:/ rw
+5 1 0:7 /.roost-files/sub /job rw - fuse.roost home:/a rw`
+  expect(volumeLocationOf('/job/c', table)).toMatchObject({ path: '/a/sub/c' })
   expect(volumeLocationOf('/my grid/c', table)).toMatchObject({ volume: 'home', path: '/a b/c' })
   expect(volumeLocationOf('/bound', table)).toMatchObject({ path: '/sub', mount: { isReadOnly: true } })
   for (const path of ['/my grids', '/my grid/tmp/c']) expect(volumeLocationOf(path, table)).toBeUndefined()

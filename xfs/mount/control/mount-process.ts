@@ -25,7 +25,7 @@ export interface MountStatus {
 }
 
 /** What a job's mount needs besides its arguments. Credentials must not appear on a command line. */
-export interface MountOrder extends Pick<MountRequest, 'account' | 'fence'> {
+export interface MountOrder extends Pick<MountRequest, 'account' | 'fence' | 'isCovered'> {
   readonly headers?: Readonly<Record<string, string>>
   readonly recoveryDirectory?: string
 }

@@ -14,7 +14,7 @@ const directories = new KeyedMutex()
 /** Starts a mount process that presents a job's grant. `dataDir` is the plugin's, inside the daemon's. */
 export function mountForJob(
   dataDir: string,
-  { member, grant, path, directory, isReadOnly, account, fence }: MountRequest,
+  { member, grant, path, directory, isReadOnly, account, fence, isCovered }: MountRequest,
 ): Promise<void> {
   return directories.run(directory, async () => {
     if ((await findMount(directory)) && (await syncMount(directory))) return
@@ -30,7 +30,11 @@ export function mountForJob(
     ]
     const headers = { [GRANT_HEADER]: Buffer.from(encode({ member, grant })).toString('base64') }
     const recoveryDirectory = recoveryDirectoryOf(dataDir)
-    await startMountProcess(args, { headers, account, fence, recoveryDirectory }, join(dataDir, 'mounts.log'))
+    await startMountProcess(
+      args,
+      { headers, account, fence, isCovered, recoveryDirectory },
+      join(dataDir, 'mounts.log'),
+    )
   })
 }
 
