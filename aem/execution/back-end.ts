@@ -2,6 +2,7 @@ import type { PluginCheck } from '../../overlay/contract/index.ts'
 import type { Attributes, PeerId } from '../../overlay/index.ts'
 import type { Capacity, Launcher, Suspender, UnitId, UnitOrder, UnitWait } from '../protocol/index.ts'
 import type { AttachableProcess } from './attaching.ts'
+import type { DiskReserve } from './disk-reserve/index.ts'
 import type { RunningUnit } from './exec/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import type { Reading } from './metering/index.ts'
@@ -20,6 +21,8 @@ export interface BackEnd extends Launcher, Suspender {
   readonly capabilities?: HostCapabilities | undefined
   /** Reads the array elements that ended in runners, faster than `directoryOf`. Absent if there have been none. */
   readonly journals?: Pick<Journals, 'find' | 'unitsOf' | 'unitsIn'> | undefined
+  /** Tells when other members' units must yield the disk. Absent if units do not run on this machine. */
+  readonly diskReserve?: Pick<DiskReserve, 'shortSinceMs' | 'onShortage'> | undefined
   /** Returns the capabilities and free resources that the node advertises. */
   attributes(): Attributes
   /** Returns the checks shown by `roost doctor`. */

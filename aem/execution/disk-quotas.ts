@@ -81,8 +81,16 @@ async function bytesOfUnit(directory: UnitDirectory, unlinked: UnlinkedFiles): P
 
 /** Sums allocated blocks, counting each once. Ignores holes, link targets, and unreadable or vanished files. */
 export async function bytesIn(directories: readonly string[]): Promise<number> {
-  const diagnostics = await runDu(['-skx', ...directories])
-  return 1_024 * [...diagnostics.matchAll(/^\d+/gm)].reduce((sum, [kibibytes]) => sum + Number(kibibytes), 0)
+  return 1_024 * sumOf(await runDu(['-skx', ...directories]))
+}
+
+/** Counts the files and directories in some directories. */
+export async function inodesIn(directories: readonly string[]): Promise<number> {
+  return sumOf(await runDu(['-sx', '--inodes', ...directories]))
+}
+
+function sumOf(duOutput: string): number {
+  return [...duOutput.matchAll(/^\d+/gm)].reduce((sum, [amount]) => sum + Number(amount), 0)
 }
 
 /** Returns the sizes of a directory and of those up to `depth` levels below it, by path. Counts like `bytesIn`. */

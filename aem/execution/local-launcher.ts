@@ -25,6 +25,7 @@ import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
 import { OomKills, reopen, type Cgroup } from './cgroup/index.ts'
 import { legacyConfinement } from './confinement.ts'
+import { DiskReserve } from './disk-reserve/index.ts'
 import { signalCommand } from './early-signals.ts'
 import { unitEnvironment } from './environment.ts'
 import { BuildError } from './environments/index.ts'
@@ -36,7 +37,7 @@ import { ticketVariables } from './kerberos/index.ts'
 import { leftoversWarningIn } from './leftovers.ts'
 import { withStrayFilesWarning } from './stray-files.ts'
 import { usedSince, type Reading } from './metering/index.ts'
-import { holdsMergedElements } from './results/index.ts'
+import { DISCARDED_REASON, holdsMergedElements, isDiscarded } from './results/index.ts'
 import { UPTIME_FILE, type StartedShim } from './shim/index.ts'
 import { freezerOf, endPacking, endProcesses, resume, suspend, traceOf } from './suspension.ts'
 import { isRunning, Remover, UptimeClock, type ProcessMark } from './system/index.ts'
@@ -103,6 +104,7 @@ export class LocalLauncher implements BackEnd {
   readonly #graceMs: number
   /** The runners that no element has taken over. An idle one is not in `#units`, but keeps its user id and caches. */
   readonly #runners = new Set<Unit>()
+  readonly diskReserve: DiskReserve
   journals: Journals | undefined
   #isClosed = false
 
@@ -124,6 +126,12 @@ export class LocalLauncher implements BackEnd {
       log: dependencies.log,
       settle: (unit) => this.#settle(unit),
       kill: (unitId) => this.signal(unitId, 'KILL'),
+    })
+    this.diskReserve = new DiskReserve({
+      root: dependencies.root,
+      log: dependencies.log,
+      guests: () => [...this.#residents()].filter((unit) => this.#isGuest(unit) && !hasEnded(unit)),
+      stop: (unit) => this.#stopForDisk(unit),
     })
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
     if (dependencies.capabilities?.rules && process.platform === 'linux')
@@ -252,8 +260,22 @@ export class LocalLauncher implements BackEnd {
     return unit
   }
 
+  #isGuest({ order }: Unit): boolean {
+    return this.#dependencies.isOwner?.(order.owner) === false
+  }
+
+  /** Kills a unit that is filling the disk. Its teardown deletes its files. */
+  async #stopForDisk(unit: Unit): Promise<void> {
+    const { order, directory } = unit
+    // A checkpoint that is being packed would miss the deleted files.
+    if (!directory || directory.isBeingPacked || this.#takeOver(order.unitId) !== unit) return
+    directory.markKilled({ kind: 'signalled', reason: DISCARDED_REASON })
+    await this.signal(order.unitId, 'KILL')
+  }
+
   #launch(unit: Unit): Promise<StartedShim> {
     return this.#startOrAbandon(unit, async () => {
+      if (this.#isGuest(unit)) this.diskReserve.watch(unit)
       const cwd = await this.#setup.prepare(unit)
       await this.#awaitLease(unit)
       return this.#setup.begin(unit, cwd)
@@ -267,8 +289,10 @@ export class LocalLauncher implements BackEnd {
       return await start()
     } catch (thrown) {
       if (thrown instanceof BuildError) throw await keepFailedBuild(unit, thrown)
+      const hasFilledDisk = unit.directory !== undefined && isDiscarded(unit.directory)
       this.#units.delete(order.unitId)
       await this.#teardown.abandon(unit, this.#remover)
+      if (hasFilledDisk) throw new RoostError('UNIT_FAILED', DISCARDED_REASON, { cause: thrown })
       throw diskError(thrown, 'the unit could not be prepared', 'UNIT_FAILED')
     }
   }
@@ -278,6 +302,7 @@ export class LocalLauncher implements BackEnd {
     this.#portRegistry?.close()
     this.journals?.stop()
     this.#watcher.close()
+    this.diskReserve.close()
     this.#setup.caches?.close()
     this.#dependencies.kerberos?.close()
     for (const unit of this.#units.values()) unit.preparation.abort()
@@ -397,6 +422,7 @@ export class LocalLauncher implements BackEnd {
       const found = await this.#recoverUnit(unitId, directory)
       if (found) recovered.push(found)
     }
+    this.diskReserve.watch()
     return recovered
   }
 
@@ -582,6 +608,7 @@ export class LocalLauncher implements BackEnd {
 
   /** Determines and reports a unit's exit status after its shim has finished or died. */
   async #settle(unit: Unit): Promise<void> {
+    if (this.#isGuest(unit)) await this.diskReserve.settle()
     if (unit.state === 'ended' || this.#isClosed) return
     const exit = await this.#teardown.end(unit)
     if (!this.#isClosed) this.#dependencies.onExit(unit.order.unitId, exit)

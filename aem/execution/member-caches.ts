@@ -101,18 +101,23 @@ export class MemberCaches {
     return bytes
   }
 
-  /** Frees `bytes` by emptying caches, largest first, even if they are in use. Their units are told. */
+  /** Frees `bytes` by emptying caches, largest first, even if they are in use. */
   async #empty(bytes: number): Promise<void> {
     for (const [path, size] of (await this.#measure()).toSorted(([, one], [, other]) => other - one)) {
       if (bytes <= 0) return
-      // find(1) follows no link, even if a unit puts one in place of a directory meanwhile.
-      const words = [path, '-mindepth', '1', '-delete', '-print']
-      const { stdout } = await runProgram('find', words, { timeoutMs: Infinity, truncates: true })
+      await this.emptyOne(path)
       bytes -= size
-      if (stdout.length === 0) continue
-      for (const unit of this.#usersOf(path))
-        noteInOutput(unit, 'warning: $ROOST_CACHE was emptied, because this machine lends no more disk space')
     }
+  }
+
+  /** Empties the cache at `path`, and tells the units that use it. */
+  async emptyOne(path: string): Promise<void> {
+    // find(1) follows no link, even if a unit puts one in place of a directory meanwhile.
+    const words = [path, '-mindepth', '1', '-delete', '-print']
+    const { stdout } = await runProgram('find', words, { timeoutMs: Infinity, truncates: true })
+    if (stdout.length === 0) return
+    for (const unit of this.#usersOf(path))
+      noteInOutput(unit, 'warning: $ROOST_CACHE was emptied, because this machine lends no more disk space')
   }
 
   close(): void {

@@ -1,6 +1,7 @@
 import type { Log } from '../../overlay/contract/index.ts'
 import { mostOf, setupFailure, shorten, type UnitExit, type UnitId } from '../protocol/index.ts'
 import type { Cgroup, OomKills } from './cgroup/index.ts'
+import { discardFiles } from './disk-reserve/index.ts'
 import type { BuildError } from './environments/index.ts'
 import { releaseFolderPath } from './folder-path/index.ts'
 import { warnOfStrayFiles } from './stray-files.ts'
@@ -9,7 +10,7 @@ import { explainKernelKill } from './kernel-kills.ts'
 import { destroyTicket } from './kerberos/index.ts'
 import { blameSuspend } from './machine-sleep.ts'
 import { usedBy } from './metering/index.ts'
-import { mayBeTruncated } from './results/index.ts'
+import { DISCARDED_REASON, isDiscarded, mayBeTruncated } from './results/index.ts'
 import { endProcesses } from './suspension.ts'
 import { type Remover, signalGroup } from './system/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
@@ -51,7 +52,9 @@ export class UnitTeardown {
     // The exit record may have reached the disk without the files that the unit wrote.
     if (exit.kind === 'exited' && mayBeTruncated(directory))
       exit = { kind: 'vanished', reason: 'the machine was restarted before its results were known to be on disk' }
-    warnOfStrayFiles(unit)
+    const losesFiles = isDiscarded(directory)
+    if (losesFiles) exit = { kind: 'signalled', signal: 'KILL', reason: DISCARDED_REASON }
+    else warnOfStrayFiles(unit)
     unit.usage = usedBy(directory.readUsage(), unit.meter?.usage, unit.cgroup?.usage())
     const memoryBytes = unit.memoryLimit?.killedAtBytes
     if (memoryBytes !== undefined) unit.usage = mostOf(unit.usage, { memoryBytes })
@@ -60,7 +63,8 @@ export class UnitTeardown {
     void unlinkShortTmp(directory)
     void directory.trim()
     if (unit.order.mounts) exit = await this.#setup.mounts.settle(directory, exit)
-    if (unit.order.folder) await this.#setup.folders.release(unit, { isReaped })
+    if (losesFiles) await this.#discardFiles(unit)
+    else if (unit.order.folder) await this.#setup.folders.release(unit, { isReaped })
     unit.ended.resolve()
     return exit
   }
@@ -84,6 +88,14 @@ export class UnitTeardown {
     void this.#setup.mounts.release(directory)
     await unlinkShortTmp(directory)
     directory.remove()
+  }
+
+  async #discardFiles({ order, directory, cache }: Unit): Promise<void> {
+    try {
+      await Promise.all([discardFiles(directory!), cache && this.#setup.caches?.emptyOne(cache.source)])
+    } catch (cause) {
+      this.#log.warn({ unit: order.unitId, cause }, 'failed to delete the files of a unit that has filled the disk')
+    }
   }
 
   #markEnded(unit: Unit): void {

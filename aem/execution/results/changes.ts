@@ -22,7 +22,7 @@ import {
   type Sandbox,
   type Stamp,
 } from './baseline.ts'
-import { isFlushed } from './damage.ts'
+import { DISCARDED_REASON, isDiscarded, isFlushed } from './damage.ts'
 import { currentPath } from './merged-elements.ts'
 import { readResultsFile, writeResultsFile } from './results-file.ts'
 import { walk, WHOLE, type Found, type Scope, type Visit } from './sandbox-walk.ts'
@@ -90,6 +90,8 @@ export async function differenceOf(
   { baseline, observer, isRewritten }: ScanOptions = {},
 ): Promise<Difference> {
   const sealed = async (): Promise<Difference | undefined> => {
+    // Its inputs must not look deleted, or a fetch would delete the owner's.
+    if (isDiscarded({ path })) return { entries: [skipped('.', DISCARDED_REASON)], removedDirectories: [] }
     const list = join(path, 'results')
     // A power cut can empty the list of a flushed unit only if that wrote nothing.
     if (statSync(list, { throwIfNoEntry: false })?.size === 0 && isFlushed({ path, work }))

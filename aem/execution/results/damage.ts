@@ -1,5 +1,6 @@
 import { existsSync, lstatSync } from 'node:fs'
 import { join } from 'node:path'
+import { readSystemFile } from '../../../lib/common/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
@@ -7,6 +8,17 @@ import type { Sandbox } from './baseline.ts'
 
 /** The empty file that says that everything a unit wrote is on disk (durability.ts). */
 export const FLUSHED = 'flushed'
+
+/** Why a unit that `isDiscarded` has failed and has no results. */
+export const DISCARDED_REASON = "it was filling its machine's disk, so its files were deleted"
+
+/**
+ * Returns whether a unit's files are being deleted, or have been, to free the owner's disk (disk-reserve/). Its exit
+ * record says so, because that can grow on a full disk.
+ */
+export function isDiscarded({ path }: Pick<Sandbox, 'path'>): boolean {
+  return readSystemFile(join(path, 'exit')).includes(DISCARDED_REASON)
+}
 
 export function isFlushed({ path }: Sandbox): boolean {
   return existsSync(join(path, FLUSHED))

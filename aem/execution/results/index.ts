@@ -32,7 +32,7 @@ export {
 } from './changes.ts'
 export { isCache, isInCache, type Found, type Visit } from './sandbox-walk.ts'
 export { listsDeclared, SandboxResults, type UnitResults } from './sandbox-results.ts'
-export { mayBeTruncated } from './damage.ts'
+export { DISCARDED_REASON, isDiscarded, mayBeTruncated } from './damage.ts'
 export { flushUnit } from './durability.ts'
 export { Selector } from './selector.ts'
 export { redirectVariables, UnitLog } from './unit-log.ts'

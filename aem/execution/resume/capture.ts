@@ -15,7 +15,7 @@ import {
   type FileEntry,
 } from '../../data/folders/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
-import { CLOCK_TICK_MS, contentsOf, differenceOf, openWithin } from '../results/index.ts'
+import { CLOCK_TICK_MS, contentsOf, differenceOf, DISCARDED_REASON, isDiscarded, openWithin } from '../results/index.ts'
 import { listHome, shownName } from './home.ts'
 import { atOneMoment, statsOf, type Change, type Moment } from './moment.ts'
 import type { OpenFiles } from './open-files.ts'
@@ -105,6 +105,7 @@ export async function captureChanges(sandbox: Sandbox, options: CaptureOptions):
   }
   const reader = new FileReader(options)
   const reading = openFiles ? await readRunning(list, reader) : await reader.readAll(await list())
+  if (isDiscarded(sandbox)) throw new RoostError('UNIT_FAILED', DISCARDED_REASON)
   const unsettled = [...new Set(reading.unsettled.map(labelOf))]
   if (!reading.isWhole)
     return { entries: earlier?.entries ?? [], atMs: earlier?.atMs ?? 0, unsettled, isStale: true, skipped: [] }

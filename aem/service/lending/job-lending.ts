@@ -48,12 +48,17 @@ const IDLE_DISK_MS = 15_000
 const METER_SHARE_MAX = 0.05
 /** How many jobs that had to leave for lack of disk are remembered. An older one is moved once more. */
 const SHED_COUNT_MAX = 1_000
+const SHORT_OF_DISK = 'paused for other members while its disk is nearly full'
+/** How long the owner has to free space, before the suspended jobs that gain by it move. */
+const DISK_PAUSE_MS = 120_000
 const FORCED_OUT = 'was taken back by its owner while it could not write to its disk'
 
 interface JobLendingDependencies extends DiskLimitDependencies {
   readonly lending: Lending
   readonly log: Log
   readonly launcher: BackEnd
+  /** Returns the member who owns the machine, if any does. */
+  readonly owner: () => string | undefined
   readonly gpus: GpuMonitor | undefined
   readonly processLimits: ProcessLimits
   /** The capacity without an offer. */
@@ -136,8 +141,13 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
 
   /** Starts enforcing the offer. Call it once the worker has recovered its units. */
   start(): void {
-    const { lending, log } = this.#dependencies
+    const { lending, log, launcher, agent } = this.#dependencies
     lending.jobs = this
+    if (launcher.diskReserve)
+      launcher.diskReserve.onShortage = () =>
+        void agent()
+          .reclaim()
+          .catch((error: unknown) => log.warn({ error }, 'failed to suspend jobs for lack of disk space'))
     this.#curfews.apply()
     this.#dependencies.processLimits.priority?.follow(() => this.#units())
     if (this.limits) this.apply().catch((error: unknown) => log.warn({ error }, 'failed to apply the offer'))
@@ -167,7 +177,11 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
   }
 
   get pause(): Pause | undefined {
-    return this.#dependencies.lending.pause
+    const { lending, launcher, owner } = this.#dependencies
+    if (lending.pause) return lending.pause
+    const sinceMs = launcher.diskReserve?.shortSinceMs
+    if (sinceMs === undefined) return undefined
+    return { reason: SHORT_OF_DISK, moveAtMs: sinceMs + DISK_PAUSE_MS, isFlexible: true, exempts: owner() }
   }
 
   get isRetiring(): boolean {

@@ -124,6 +124,7 @@ function createLending(
     log,
     dataDir,
     launcher,
+    owner: () => host.trust.user,
     gpus,
     processLimits,
     capacity: capacityOf(settings, launcher),

@@ -1,0 +1,2 @@
+export { DiskReserve } from './disk-reserve.ts'
+export { discardFiles } from './discard.ts'
