@@ -134,14 +134,21 @@ export class AlertApi {
 
   async #warningsAbout({ signer, statement: { body } }: SignedChange): Promise<string[]> {
     if (body.type !== 'notify' || body.targets.length === 0) return []
-    const { alerting, authority } = this.#parts
+    const { host, alerting } = this.#parts
     const warnings: string[] = []
     for (const recipient of this.#recipientsOf(signer, body.ruleId)) {
       const isPrivate = recipient.type === 'webhook' && (await isPrivateUrl(recipient.to))
+      const channels = isPrivate ? ['private'] : ['private', 'webhook']
       const [only, other] = alerting.dispatcher
         .sendersFor(recipient)
-        .filter((one) => !isPrivate || authority.sponsorOf(one.id) === signer || channelsOf(one).includes('private'))
-      const key = { mail: 'mail', command: 'alertCommands', webhook: 'alertPrivateWebhooks' }[recipient.type]
+        .filter(
+          (one) =>
+            recipient.type !== 'webhook' ||
+            host.trust.members?.ownersOf?.(one.id).includes(signer) ||
+            channelsOf(one).some((channel) => channels.includes(channel)),
+        )
+      const webhook = isPrivate ? 'alertPrivateWebhooks' : 'alertWebhooks'
+      const key = { mail: 'mail', command: 'alertCommands', webhook }[recipient.type]
       const risk = only
         ? `only ${only.name} can send it, so it waits while that machine is down`
         : 'no running machine can send it'

@@ -12,7 +12,7 @@ const DELIVERIES_COUNT_MAX = 200
 export const NO_SENDER = {
   mail: 'no running machine is set up to send mail; set plugins.monitor.mail',
   command: 'no running machine belongs to the member or lists them in plugins.monitor.alertCommands',
-  webhook: 'no running machine can send it',
+  webhook: 'no running machine belongs to the member or has plugins.monitor.alertWebhooks: true',
 } as const
 
 export interface AlertParts {

@@ -13,32 +13,43 @@ type SenderHost = Pick<Host, 'config' | 'trust' | 'service'>
 
 /** Sends notifications from this machine, as far as its owner allows. */
 export class Sender {
-  /** What this node may send for other members or, with the prefix `own-`, only for its user. */
-  readonly channels: readonly string[]
   readonly #trust: Host['trust']
   readonly #signal: AbortSignal
   readonly #mailCommand: string | undefined
   readonly #allowed: Readonly<Record<Permission, readonly string[]>>
+  readonly #mailsForAll: boolean
+  readonly #postsForAll: boolean
 
   /** Throws `CONFIG_MALFORMED` for an invalid setting. */
   constructor(host: SenderHost, signal: AbortSignal) {
     this.#trust = host.trust
     this.#signal = signal
     this.#mailCommand = mailCommandOf(host)
+    const webhooks = host.config['alertWebhooks'] ?? undefined
+    if (webhooks !== undefined && typeof webhooks !== 'boolean')
+      throw new RoostError('CONFIG_MALFORMED', 'plugins.monitor.alertWebhooks must be true or false')
+    const privateWebhooks = membersIn(host, 'alertPrivateWebhooks')
     this.#allowed = {
       alertCommands: membersIn(host, 'alertCommands'),
-      alertPrivateWebhooks: membersIn(host, 'alertPrivateWebhooks'),
+      alertPrivateWebhooks: webhooks === false ? [] : privateWebhooks,
     }
-    const postsForOthers = host.config['alertWebhooks'] ?? true
-    if (typeof postsForOthers !== 'boolean')
-      throw new RoostError('CONFIG_MALFORMED', 'plugins.monitor.alertWebhooks must be true or false')
-    this.channels = [
+    this.#postsForAll = webhooks === true
+    // The job plugin's mail command was set up for this node's jobs, not as a relay for the whole grid.
+    this.#mailsForAll = Boolean(host.config['mail'])
+  }
+
+  /** What this node may send for other members or, with the prefix `own-`, only for its user. */
+  get channels(): string[] {
+    const own = (type: string): string[] => (this.#trust.user === undefined ? [] : [`own-${type}`])
+    const mail = this.#mailsForAll ? ['mail'] : own('mail')
+    const channels = [
       ...(this.#allowed.alertCommands.length > 0 ? ['command'] : []),
-      // The job plugin's mail command was set up for this node's jobs, not as a relay for the whole grid.
-      ...(this.#mailCommand === undefined ? [] : [host.config['mail'] ? 'mail' : 'own-mail']),
-      ...(postsForOthers && this.#allowed.alertPrivateWebhooks.length > 0 ? ['private'] : []),
-      postsForOthers ? 'webhook' : 'own-webhook',
-    ].sort()
+      ...(this.#mailCommand === undefined ? [] : mail),
+      ...(this.#allowed.alertPrivateWebhooks.length > 0 ? ['private'] : []),
+      ...(this.#postsForAll ? ['webhook'] : own('webhook')),
+    ]
+    // A node with an empty list would not evaluate rules either.
+    return channels.length > 0 ? channels.sort() : ['none']
   }
 
   /** Makes one attempt. All members see its error, which therefore never contains the target. */
@@ -77,10 +88,16 @@ export class Sender {
   async #deliver(recipient: Recipient, notification: AlertNotification): Promise<void> {
     const { type, to } = recipient
     const signal = this.#signal
-    if (this.channels.includes(`own-${type}`) && recipient.member !== this.#trust.user)
-      throw new RoostError('DENIED', `the machine sends a ${type} only for its own user`)
+    const isOwn = recipient.member === this.#trust.user
+    const mayPost = isOwn || this.#postsForAll || this.#allowed.alertPrivateWebhooks.includes(recipient.member)
+    if (type === 'webhook' && !mayPost)
+      throw new RoostError(
+        'DENIED',
+        "a webhook needs the member's own machine, or one with plugins.monitor.alertWebhooks: true",
+      )
     if (type === 'mail') {
       if (this.#mailCommand === undefined) throw new RoostError('DENIED', 'plugins.monitor.mail is not set')
+      if (!isOwn && !this.#mailsForAll) throw new RoostError('DENIED', 'the machine sends a mail only for its own user')
       return pipeToCommand(this.#mailCommand, mailFor(to, notification), { name: 'the mail command', signal })
     }
     const denial = this.#denialOf(recipient, type === 'command' ? 'alertCommands' : 'alertPrivateWebhooks')

@@ -77,8 +77,10 @@ export class Dispatcher {
     const preference = (machine: Machine): number =>
       4 * Number(machine.id === origin) + 2 * Number(isOwn(machine)) + Number(channelsOf(machine).includes('private'))
     const sendsOwn = (machine: Machine): boolean => type === 'command' || channelsOf(machine).includes(`own-${type}`)
+    const sendsOthers = (machine: Machine): boolean =>
+      channelsOf(machine).includes(type) || (type === 'webhook' && channelsOf(machine).includes('private'))
     return machines.participants
-      .filter((one) => channelsOf(one).includes(type) || (sendsOwn(one) && (isOwn(one) || one.id === origin)))
+      .filter((one) => sendsOthers(one) || (sendsOwn(one) && (isOwn(one) || one.id === origin)))
       .sort((one, other) => preference(other) - preference(one))
       .slice(0, SENDERS_COUNT_MAX)
   }

@@ -98,6 +98,25 @@ test('names and addresses cannot add a header or end a mail', async () => {
   expect(readFileSync(file, 'utf8').match(/^(To:|Bcc:|\.).*/gm)).toEqual(['To: ops'])
 })
 
+test("another member's webhook needs the owner's consent, and then still stays off private addresses", async () => {
+  const { url } = await serveFile((_, response) => response.end())
+  const refusal = (setting: string): object => ({ state: 'refused', error: expect.stringContaining(setting) })
+  expect(await send('guest', { type: 'webhook', to: url })).toMatchObject(refusal('alertWebhooks: true'))
+  expect(await send('guest', { type: 'webhook', to: url }, { alertWebhooks: true })).toMatchObject(
+    refusal('alertPrivateWebhooks'),
+  )
+})
+
+test.each([
+  ['alice', {}, ['own-webhook']],
+  ['alice', { alertWebhooks: true }, ['webhook']],
+  [undefined, {}, ['none']],
+  [undefined, { alertPrivateWebhooks: ['bob'] }, ['private']],
+])('a machine of %s with the settings %j offers %j', (user, config, channels) => {
+  const host = { config, trust: { user }, service: () => undefined }
+  expect(new Sender(host as never, new AbortController().signal).channels).toEqual(channels)
+})
+
 test.each([
   ['owner', 'sent'],
   ['guest', 'refused'],
