@@ -38,7 +38,7 @@ await network.connect(end.peer)
 const nothing = (): void => {}
 const tunnels = new Tunnels({
   network,
-  vo: 'bench',
+  requireAllowed: nothing,
   log: { debug: nothing, info: nothing, warn: console.error, error: console.error },
   published: () => [],
   resolve: async () => [{ record: end.record, signature: new Uint8Array(64) }],

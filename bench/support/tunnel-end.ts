@@ -31,7 +31,7 @@ const signed = { record, signature: new Uint8Array(64) }
 const nothing = (): void => {}
 new Tunnels({
   network,
-  vo: 'bench',
+  requireAllowed: nothing,
   log: { debug: nothing, info: nothing, warn: console.error, error: console.error },
   published: () => [signed],
   resolve: async () => [],

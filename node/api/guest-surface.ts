@@ -1,12 +1,12 @@
 import { Hono } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
-import type { Log, Member, Trust } from '../../overlay/contract/index.ts'
+import type { Log, Member, SignedStatement, Trust } from '../../overlay/contract/index.ts'
 import {
   GUEST_ACTION,
   GUEST_HEADER,
+  guestBodyShape,
   parseSignedStatement,
   RoostError,
-  shape,
   STATEMENT_AGE_MS_MAX,
   type PeerId,
   type Plain,
@@ -20,8 +20,6 @@ import type { Surface } from './surface.ts'
 
 /** The size limit for what a user can send before they have proved who they are. */
 const ANONYMOUS_BYTES_MAX = 32_768
-
-const guestBody = shape.record({ node: shape.peerId })
 
 export interface GuestDependencies {
   readonly self: PeerId
@@ -44,14 +42,14 @@ export function guestListener(surface: Surface, dependencies: GuestDependencies)
   const admit: Admit = ({ headers, socket }, response) => {
     const header = headers[GUEST_HEADER]
     if (header === undefined) return { via: 'guest' }
-    const member = authenticate(String(header), dependencies)
+    const { member, proof } = authenticate(String(header), dependencies)
     try {
       shares.take(member.id, socket)
     } catch (error) {
       response.shouldKeepAlive = false
       throw error
     }
-    return { via: 'guest', member }
+    return { via: 'guest', member, proof }
   }
   return nodeListener(
     async (request, caller, chunks) => (caller.member ? surface(request, caller, chunks) : anonymous.fetch(request)),
@@ -84,7 +82,12 @@ function anonymousRoutes({ hello, enrol, onRefused, log }: GuestDependencies): H
     })
 }
 
-function authenticate(header: string, dependencies: GuestDependencies): Member {
+interface Guest {
+  readonly member: Member
+  readonly proof: SignedStatement
+}
+
+function authenticate(header: string, dependencies: GuestDependencies): Guest {
   try {
     return memberIn(header, dependencies)
   } catch (error) {
@@ -93,12 +96,12 @@ function authenticate(header: string, dependencies: GuestDependencies): Member {
   }
 }
 
-function memberIn(header: string, { self, trust }: GuestDependencies): Member {
+function memberIn(header: string, { self, trust }: GuestDependencies): Guest {
   const signed = parseSignedStatement(decode(Buffer.from(header, 'base64'), { bytesMax: ANONYMOUS_BYTES_MAX }))
   const member = trust.check(signed, GUEST_ACTION, { fresh: false })
-  if (guestBody(signed.statement.body, 'body').node !== self)
+  if (guestBodyShape(signed.statement.body, 'body').node !== self)
     throw new RoostError('DENIED', `the ${GUEST_HEADER} header was signed for another node`)
   if (Math.abs(Date.now() - signed.statement.atMs) > STATEMENT_AGE_MS_MAX)
     throw new RoostError('STATEMENT_STALE', `the ${GUEST_HEADER} header has expired`)
-  return member
+  return { member, proof: signed }
 }

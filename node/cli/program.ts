@@ -257,10 +257,14 @@ export function createProgram(session: Session): Command {
   app
     .command('publish')
     .description('publish a local application under a name until it is removed')
-    .addHelpText('after', examples('app publish web --port 8080 --attribute version=2'))
+    .addHelpText(
+      'after',
+      examples('app publish web --port 8080 --attribute version=2', 'app publish wiki --port 80 --allow everyone'),
+    )
     .argument('<name>', 'such as web or render.db')
     .option('--port <number>', 'a local port that the application listens on (repeatable)', collect)
     .option('--endpoint <address>', 'another address: host:port or scheme://host:port/path', collect)
+    .option('--allow <names>', 'members, groups or `everyone` who may connect besides you (repeatable)', collect)
     .option('--attribute <name=value>', 'a searchable attribute (repeatable)', collect)
     .option('--ttl <duration>', 'how long the entry stays valid after this machine stops responding', '60s')
     .action(lazily(actions.publishApplication))

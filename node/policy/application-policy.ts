@@ -62,7 +62,7 @@ export class ApplicationPolicy {
     return this.#require(this.#usersOf(peer), 'app.connect', name)
   }
 
-  /** Checks a connection by another Unix user of this machine. The publisher cannot, since it sees only the node. */
+  /** Checks a connection by another Unix user of this machine. The publisher applies policies only to the node. */
   async requireGuestConnect(guest: PeerId, name: string, publisher: PeerId): Promise<void> {
     const request = requestOf(guest, 'app.connect', name)
     const node = this.#decisions.profileOf({ id: publisher })

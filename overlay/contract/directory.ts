@@ -46,6 +46,8 @@ export interface Application {
   /** The job that published the record, if any. `member` is the id of the member who signed it, if any. */
   readonly job?: string
   readonly member?: PeerId
+  /** Only from `publish`: who may connect besides the owner, as member ids, `group:NAME` and `everyone`. */
+  readonly allow?: readonly string[]
 }
 
 export interface Publication {
@@ -58,6 +60,8 @@ export interface Publication {
   readonly attributes?: Attributes
   /** Time to live, from 10 s to 24 h. Default: 1 minute. */
   readonly ttlMs?: number
+  /** The members and groups, or `everyone`, who may open tunnels to it besides its owner. Only this node keeps the list. */
+  readonly allow?: readonly string[]
   /** A member's signed `app.publish` request, with exactly these fields (defaults filled in) and `publisher`. */
   readonly statement?: SignedStatement
 }

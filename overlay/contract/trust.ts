@@ -8,6 +8,8 @@ export interface Caller {
   readonly via: 'process' | 'socket' | 'loopback' | 'peer' | 'job' | 'guest'
   /** The member behind a local request: the daemon's own, if it has one, or the one that a guest has proved to be. */
   readonly member?: Member | undefined
+  /** The request with which a guest has proved that. It shows other nodes that the guest uses this daemon. */
+  readonly proof?: SignedStatement | undefined
   /** The limits of a request that came with a scoped API token. */
   readonly scopes?: readonly TokenScope[] | undefined
   /** The sending node, for requests from a peer. */

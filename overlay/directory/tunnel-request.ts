@@ -1,5 +1,6 @@
 import { shape } from '../env/index.ts'
 import type { PeerId, ShapeOf } from '../env/index.ts'
+import { parseSignedStatement } from '../vo/index.ts'
 import {
   APPLICATION_NAME_CHARS_MAX,
   ENDPOINTS_COUNT_MAX,
@@ -17,6 +18,10 @@ const tunnelRequest = shape.record({
   /** The expected owner, in case the node has since published the name for another. */
   owner: shape.optional(shape.text(OWNER_CHARS_MAX)),
   endpoint: shape.integer(0, ENDPOINTS_COUNT_MAX - 1),
+  /** A guest's signed `GUEST_ACTION`. Without it, the node connects for its own user. */
+  guest: shape.optional(parseSignedStatement),
+  /** Whether the caller only asks if it may connect. */
+  isProbe: shape.optional(shape.boolean),
 })
 
 export type TunnelRequest = ShapeOf<typeof tunnelRequest>

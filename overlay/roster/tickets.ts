@@ -21,9 +21,8 @@ export function requireInviter(view: RosterView, key: PeerId): void {
   if (view.roleOf(member) === 'admin' || grantsAccess(view.inviters, member, groups)) return
   const names = memberNames([...view.members.values()])
   const admins = [...new Set(view.admins.flatMap((admin) => admin.member ?? []))].map(names.short).join(' or ')
-  const name = names.short(member)
-  throw new RoostError('DENIED', `${name} may not invite others to this grid`, {
-    hint: `ask ${admins} for a ticket, or to run \`roost vo inviters add ${name}\`; members add their own machines with \`roost invite --self\``,
+  throw new RoostError('DENIED', `${names.short(member)} may not invite others to this grid`, {
+    hint: `ask ${admins} for a ticket, or to run \`roost vo inviters add ${names.typed(member)}\`; members add their own machines with \`roost invite --self\``,
   })
 }
 

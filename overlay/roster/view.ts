@@ -246,6 +246,13 @@ export class RosterView {
     return this.keyHoldersOf(member).some(({ act }) => act?.type === 'login' && act.node === node && act.nodeProof)
   }
 
+  /** Returns the sessions that made a node its owner's, even ended ones: the logins there, or else the first key. */
+  sessionsAt(owner: PeerId, node: PeerId): KeyHolder[] {
+    const holders = this.keyHoldersOf(owner)
+    const logins = holders.filter(({ act }) => act?.type === 'login' && act.node === node && act.nodeProof)
+    return logins.length > 0 ? logins : holders.slice(0, 1)
+  }
+
   /** Returns every key that has held a member's admin rights. */
   adminKeysOf(member: PeerId): PeerId[] {
     return this.appointments.filter((one) => one.member === member).map(({ key }) => key)
@@ -343,11 +350,9 @@ export class RosterView {
     }
   }
 
-  /** Returns whether a logout has ended a session that made a node its member's: a login there, or else the first key. */
+  /** Returns whether a logout has ended a session that made a node its member's. */
   #endsSessionAt(node: PeerId, { member, ends }: ActOf<'logout'>): boolean {
-    const holders = this.keyHoldersOf(member)
-    const logins = holders.filter(({ act }) => act?.type === 'login' && act.node === node && act.nodeProof)
-    return (logins.length > 0 ? logins : holders.slice(0, 1)).some(({ id, logout }) => logout && ends.includes(id))
+    return this.sessionsAt(member, node).some(({ id, logout }) => logout && ends.includes(id))
   }
 
   #applyLog(logs: Logs, holder: KeyHolder): void {

@@ -2,6 +2,7 @@ import { shape, type ShapeOf } from '../env/index.ts'
 
 /** The action that another Unix user signs, with the body `{ node }`, to identify themselves to a shared daemon. */
 export const GUEST_ACTION = 'daemon.use'
+export const guestBodyShape = shape.record({ node: shape.peerId })
 /** The header that carries that request, as base64-encoded CBOR. */
 export const GUEST_HEADER = 'roost-guest'
 /** The context in which a node signs the uid and the path of its shared socket, so that a proxy cannot pose as it. */

@@ -71,7 +71,14 @@ export {
   type RouteAccess,
   type TokenScope,
 } from './route-access.ts'
-export { GUEST_ACTION, GUEST_HEADER, HELLO_CONTEXT, sharedDaemonHelloShape, type SharedDaemonHello } from './guest.ts'
+export {
+  GUEST_ACTION,
+  GUEST_HEADER,
+  guestBodyShape,
+  HELLO_CONTEXT,
+  sharedDaemonHelloShape,
+  type SharedDaemonHello,
+} from './guest.ts'
 export { QUOTA_LIMITS_MAX, QUOTA_PERIODS, QUOTA_RESOURCES, quotaLimitsShape } from './quota-limits.ts'
 export type { QuotaLimits, QuotaPeriod, QuotaResource } from './quota-limits.ts'
 export { MAIL_ADDRESS } from './mail-address.ts'

@@ -1,5 +1,6 @@
 import type { PeerId } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
+import { EVERYONE } from './access-list.ts'
 
 /** The length of a shortened id: the prefix that all ids share, and six more characters. */
 const SHORT_ID_CHARS = 14
@@ -23,6 +24,8 @@ export interface MemberNames {
   readonly count: number
   /** Returns the name, with the short id if another known member shares it, or only the short id if it is unknown. */
   short(id: PeerId): string
+  /** Returns one word for a command line: the name if that is unique and plain, or else the id. */
+  typed(id: PeerId): string
   /** Returns the full id, followed by the name if it is known. */
   full(id: PeerId): string
   /** Returns the name, if it is known. */
@@ -68,6 +71,7 @@ export function memberNames(members: readonly NamedMember[]): MemberNames {
   return {
     count: members.length,
     short,
+    typed: (id) => (/^[\w.-]+$/.test(short(id)) && short(id) !== EVERYONE ? short(id) : id),
     nameOf: (id) => names.get(id),
     inText: (text) =>
       text.replaceAll(KEY, (key, at: number) => {

@@ -55,7 +55,7 @@ export const routes = {
       },
     },
     description:
-      "It stays published while this node is alive, until it is removed. A job's publication ends with its unit.",
+      "Only its owner and those in `allow` can connect. It stays published while this node is alive, until it is removed. A job's publication ends with its unit.",
     request: body(publishRequestSchema),
     responses: json(applicationSchema, 'Published'),
   }),
@@ -112,9 +112,10 @@ export function applicationRoutes(applications: ApplicationSurface) {
   return createRouter()
     .openapi(routes.publish, async (context) => {
       const { caller } = context.env
-      const { statement, instance, ...fields } = context.req.valid('json')
+      const { statement, instance, allow, ...fields } = context.req.valid('json')
       const published = await applications.directoryFor(caller).publish({
         ...fields,
+        ...(allow && { allow }),
         ...(instance !== undefined && { instance }),
         ...(statement !== undefined && { statement: statementOf(Buffer.from(statement, 'base64')) }),
       })
@@ -157,13 +158,13 @@ export function applicationRoutes(applications: ApplicationSurface) {
       if (context.env.caller.via === 'guest' && port > 0 && port < UNPRIVILEGED_PORT_MIN)
         throw new RoostError('DENIED', `a guest cannot listen on a port below ${UNPRIVILEGED_PORT_MIN}`)
       const ownerFilter = owner === undefined ? {} : { owner }
-      const { via, member } = context.env.caller
-      const guest = via === 'guest' && member ? { guest: member.id } : {}
+      const { member, proof } = context.env.caller
       const lines = await tunnelLines(applications.openTunnel, name, {
         port,
         ...rest,
         ...ownerFilter,
-        ...guest,
+        member: member?.id,
+        guest: proof,
         signal,
       })
       return context.body(lines, 200, { 'content-type': JSON_LINES }) as never

@@ -1,6 +1,7 @@
 import { z } from '@hono/zod-openapi'
 import { errorSchema } from '../../../lib/http/routes/index.ts'
 import {
+  ACCESS_LIST_BOUNDS,
   APPLICATION_NAME_CHARS_MAX,
   APPLICATION_NAME_PATTERN,
   APPLICATION_TTL_MS_DEFAULT,
@@ -43,6 +44,9 @@ export const applicationSchema = z
     atMs: z.number().openapi({ description: "Unix time of the last refresh, by the publisher's clock." }),
     job: z.string().optional(),
     member: z.string().optional().openapi({ description: 'The member who signed the publication.' }),
+    allow: z.array(z.string()).optional().openapi({
+      description: 'Only in the reply to a publication: who may connect besides the owner.',
+    }),
   })
   .openapi('Application')
 
@@ -62,6 +66,13 @@ export const publishRequestSchema = z
     }),
     attributes: attributesSchema.default({}),
     ttlMs: z.int().min(APPLICATION_TTL_MS_MIN).max(APPLICATION_TTL_MS_MAX).default(APPLICATION_TTL_MS_DEFAULT),
+    allow: z
+      .array(z.string().min(1).max(ACCESS_LIST_BOUNDS.charsMax))
+      .max(ACCESS_LIST_BOUNDS.countMax)
+      .optional()
+      .openapi({
+        description: 'The members and groups, or `everyone`, who may connect besides the owner.',
+      }),
     statement: z.base64().max(65_536).optional().openapi({
       description:
         "A member's SignedStatement, as base64 CBOR, with the action `app.publish` and the body `{ publisher, name, instance, endpoints, attributes, ttlMs }`.",
@@ -99,7 +110,7 @@ export const tunnelRequestSchema = z
     port: z.int().min(0).max(65_535).default(0).openapi({ description: '0 picks a free port.' }),
     owner: ownerSchema.optional().openapi({
       description:
-        '`any` accepts every owner. By default, the name must have exactly one owner when the port opens, and the tunnel stays with that owner.',
+        '`any` accepts every owner. Default: you if you publish the name, or else the only owner who lets you connect. The tunnel stays with that owner.',
     }),
     node: z.string().min(1).max(64).optional().openapi({ description: 'Connect only to the node with this id.' }),
     once: z.boolean().optional().openapi({
@@ -110,9 +121,9 @@ export const tunnelRequestSchema = z
 
 export const tunnelLineSchema = z
   .discriminatedUnion('type', [
-    z.object({ type: z.literal('listening'), port: z.number() }),
+    z.object({ type: z.literal('listening'), port: z.number(), owner: ownerSchema.optional() }),
     z.object({ type: z.literal('connected'), node: z.string(), instance: z.string() }),
-    z.object({ type: z.literal('failed'), code: z.string(), message: z.string() }),
+    z.object({ type: z.literal('failed'), code: z.string(), message: z.string(), hint: z.string().optional() }),
     errorSchema.extend({ type: z.literal('error') }),
   ])
   .openapi('TunnelLine')

@@ -1,10 +1,11 @@
+import type { SignedStatement } from '../../../overlay/contract/index.ts'
 import type { ErrorCode } from '../../../overlay/index.ts'
 import type { TunnelLine } from './application-schemas.ts'
 
 /** The outcome of a connection to a forwarded port. */
 export type TunnelEvent =
   | { readonly type: 'connected'; readonly node: string; readonly instance: string }
-  | { readonly type: 'failed'; readonly code: ErrorCode; readonly message: string }
+  | { readonly type: 'failed'; readonly code: ErrorCode; readonly message: string; readonly hint: string }
 
 /** Forwards a local port to an application until `signal` aborts. Rejects with a `RoostError`. */
 export type OpenTunnel = (
@@ -16,12 +17,14 @@ export type OpenTunnel = (
     readonly node?: string | undefined
     /** Whether the port accepts just one connection. */
     readonly once?: boolean | undefined
-    /** The member who asks, if that is another Unix user than the daemon's. */
-    readonly guest?: string
+    /** The member who asks, if any. */
+    readonly member?: string | undefined
+    /** That member's proof, if they are another Unix user than the daemon's. */
+    readonly guest?: SignedStatement | undefined
     readonly signal: AbortSignal
     readonly onEvent: (event: TunnelEvent) => void
   },
-) => Promise<{ readonly port: number }>
+) => Promise<{ readonly port: number; readonly owner?: string }>
 
 /** The maximum number of lines buffered for a slow reader. Further connections work but are not reported. */
 const UNREAD_LINES_COUNT_MAX = 1_000
@@ -47,7 +50,7 @@ export async function tunnelLines(
   return new ReadableStream<Uint8Array>({
     start(controller) {
       sink = controller
-      write({ type: 'listening', port: opened.port })
+      write({ type: 'listening', ...opened })
     },
     cancel: () => gone.abort(),
   })

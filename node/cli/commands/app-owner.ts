@@ -12,24 +12,23 @@ import type { Session } from '../session.ts'
 /** An application's name and owner, resolved from `NAME` or `OWNER/NAME`. */
 export interface OwnedName {
   readonly name: string
-  /** A member, job or node id, or `ANY_OWNER`. */
-  readonly owner: string
+  /** A member, job or node id, or `ANY_OWNER`. For a bare name, the daemon chooses. */
+  readonly owner?: string
 }
 
 /**
- * Resolves `[OWNER/]NAME`. A bare name means the user's own application or, failing that, the only one with that name.
- * The owner is a member's name, an id, a unique id prefix, `me`, `@last` (the last job) or `any`. Throws `APPLICATION_NOT_FOUND` or
- * `ID_AMBIGUOUS`.
+ * Resolves `[OWNER/]NAME`. The owner is a member's name, an id, a unique id prefix, `me`, `@last` (the last job)
+ * or `any`. Throws `APPLICATION_NOT_FOUND` or `ID_AMBIGUOUS`.
  */
 export async function ownedName(session: Session, text: string): Promise<OwnedName> {
   const slash = text.indexOf('/')
   const name = text.slice(slash + 1)
-  const ownerText = slash === -1 ? undefined : text.slice(0, slash)
+  if (slash === -1) return { name }
+  const ownerText = text.slice(0, slash)
   if (ownerText === ANY_OWNER) return { name, owner: ownerText }
   if (ownerText === '@last') return { name, owner: lastJob(session) }
+  if (ownerText === 'me') return { name, owner: await localOwnerId(session) }
   const owners = await ownersOf(session, name)
-  const own = ownerText === undefined || ownerText === 'me' ? await localOwnerId(session) : undefined
-  if (own !== undefined && (ownerText === 'me' || owners.includes(own))) return { name, owner: own }
   const prefix = ownerText ? await memberIdOr(session, ownerText) : ''
   const matching = owners.filter((id) => id.startsWith(prefix))
   if (matching.length > 1) throw ambiguousOwnerError(name, matching)

@@ -1,5 +1,7 @@
 import type { Fetch } from '../../../overlay/contract/index.ts'
 import {
+  accessNames,
+  EVERYONE,
   APPLICATION_NAME_PATTERN,
   APPLICATION_TTL_MS_DEFAULT,
   INSTANCE_DEFAULT,
@@ -50,7 +52,8 @@ export async function publishApplication(session: Session, [name]: readonly stri
   }
   const ttlMs =
     flags['ttl'] === undefined ? APPLICATION_TTL_MS_DEFAULT : unitDurationFlagMs('--ttl', String(flags['ttl']))
-  const request = { name: name!, endpoints, attributes, ttlMs } as PublishRequest
+  const allow = listOf(flags['allow']).flatMap((names) => names.split(',').map((one) => one.trim()))
+  const request = { name: name!, endpoints, attributes, ttlMs, allow } as PublishRequest
   const signed = unitSocketPath(session) ? {} : await signedAs(session, request)
   const published = await send<ApplicationReport>(await connectToDaemon(session), 'POST', '/applications', {
     ...request,
@@ -58,6 +61,14 @@ export async function publishApplication(session: Session, [name]: readonly stri
   })
   session.output.document(published)
   session.output.progress(`published ${name}; remove it with \`roost app rm ${name}\``)
+  session.output.progress(await audienceText(session, published))
+}
+
+async function audienceText(session: Session, { owner, publisher, allow }: ApplicationReport): Promise<string> {
+  const you = owner === publisher ? "this machine's user" : 'you'
+  if (!allow) return `only ${you} can connect; to let others, repeat this with --allow MEMBER, GROUP or everyone`
+  if (allow.includes(EVERYONE)) return 'everyone in the grid can connect'
+  return `${you} and ${accessNames(allow, (await loadMemberNames(session)).short).join(', ')} can connect`
 }
 
 /** Implements `roost app find EXPR`. */

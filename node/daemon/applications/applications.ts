@@ -3,6 +3,7 @@ import type {
   ApplicationDirectory,
   Caller,
   ConnectInUnit,
+  JobCaller,
   Log,
   NodeState,
   Publication,
@@ -16,6 +17,8 @@ import {
   PUBLISH_ACTION,
   UNPUBLISH_ACTION,
   RoostError,
+  resolveAccessList,
+  type AccessList,
   errorFromRecord,
   shape,
   applicationsWire,
@@ -34,6 +37,8 @@ import { encode } from '../../codec/index.ts'
 import type { DataDirectory } from '../../data/index.ts'
 import type { Network } from '../../net/index.ts'
 import { GROUP_ATTRIBUTE, parseGroupId } from '../../replica/index.ts'
+import type { Vo } from '../../vo/index.ts'
+import type { Audience } from './access.ts'
 import { PublicationStore, type StoredPublication, type Owner } from './publications.ts'
 import { CopyVerifier } from './service-copies.ts'
 
@@ -61,6 +66,7 @@ export interface ApplicationParts {
   readonly network: Network
   readonly discovery: Discovery
   readonly trust: Trust
+  readonly members: Vo['members']
   readonly log: Log
 }
 
@@ -75,8 +81,8 @@ export class DaemonApplications {
   readonly #directory: Applications
   readonly #store: PublicationStore
   readonly #publications = new Map<string, StoredPublication>()
-  /** The running units, each with the way into its network if it has one of its own. */
-  readonly #units = new Map<string, ConnectInUnit | undefined>()
+  /** The running units, each with its job's owner, and the way into its network if it has one of its own. */
+  readonly #units = new Map<string, RunningUnit>()
   #known: HomeCell = { atMs: -Infinity, live: [], gone: new Set() }
   /** Publications of units that were running at the last shutdown and have not been adopted yet. */
   #unadopted: StoredPublication[] = []
@@ -186,6 +192,18 @@ export class DaemonApplications {
 
   /** Returns how to reach a record's endpoints, or undefined if they are in the host's network. */
   connectorOf(record: SignedApplicationRecord['record']): ConnectInUnit | undefined {
+    return this.#unitOf(record)?.connect
+  }
+
+  /** Returns who may connect to a record that this node publishes. */
+  audienceOf(record: SignedApplicationRecord['record']): Audience {
+    const stored = this.#publications.get(keyOf(record))
+    if (!stored) throw new RoostError('APPLICATION_NOT_FOUND', `this node no longer publishes ${record.name}`)
+    const owner = record.member ?? this.#unitOf(record)?.member
+    return { name: record.name, owner, allow: stored.allow ?? [], isCopy: isCopy(stored) }
+  }
+
+  #unitOf(record: SignedApplicationRecord['record']): RunningUnit | undefined {
     if (record.job === undefined) return undefined
     const owner = this.#publications.get(keyOf(record))?.owner
     if (owner?.type === 'unit' && this.#units.has(owner.unit)) return this.#units.get(owner.unit)
@@ -193,8 +211,8 @@ export class DaemonApplications {
   }
 
   /** Registers a running unit, and resumes its publications if it survived a daemon restart. */
-  adopt(unit: string, connect?: ConnectInUnit): void {
-    this.#units.set(unit, connect)
+  adopt({ unit, owner: member }: JobCaller, connect?: ConnectInUnit): void {
+    this.#units.set(unit, { member, connect })
     const isOfUnit = ({ owner }: StoredPublication): boolean => owner.type === 'unit' && owner.unit === unit
     for (const stored of this.#unadopted.filter(isOfUnit)) this.#resume(stored)
     this.#unadopted = this.#unadopted.filter((stored) => !isOfUnit(stored))
@@ -266,11 +284,15 @@ export class DaemonApplications {
       throw new RoostError('DENIED', `cannot publish ${fields.name}: its ${GROUP_ATTRIBUTE} names a replica group`, {
         hint: 'give the attribute another name',
       })
+    const names = publication.allow ?? []
+    // A service's list was resolved at its submission, and a group on it may be empty by now.
+    const allow = isCopy({ owner, fields }) ? names : await this.#resolveNames(names)
+    const shared = allow.length > 0 && { allow }
     this.#requireOwn(fields, owner)
-    const stored: StoredPublication = { fields, owner, ...(statement !== undefined && { statement }) }
+    const stored: StoredPublication = { fields, owner, ...(statement !== undefined && { statement }), ...shared }
     const replaced = this.#publications.get(keyOf(fields))
     try {
-      return applicationOf(await this.#announce(stored))
+      return { ...applicationOf(await this.#announce(stored)), ...shared }
     } catch (thrown) {
       // A record that no replica has accepted yet is retried. Any other error restores the previous publication.
       if (asRoostError(thrown).code !== 'RECORD_REFUSED') this.#rollBack(stored, replaced)
@@ -278,6 +300,12 @@ export class DaemonApplications {
     } finally {
       await this.#persist(stored)
     }
+  }
+
+  #resolveNames(names: readonly string[]): Promise<AccessList> {
+    const { members } = this.#parts
+    const groups = names.length === 0 ? [] : members.list().flatMap((member) => member.groups)
+    return resolveAccessList(names, groups, (name) => members.resolveCurrent(name).id)
   }
 
   async #remove(name: string, instance: string | undefined, owner: Owner): Promise<void> {
@@ -319,14 +347,15 @@ export class DaemonApplications {
   }
 
   #resume(stored: StoredPublication): void {
-    const { fields, owner, statement } = stored
+    const { statement, ...unsigned } = stored
+    const { fields, owner } = stored
     this.#announce(stored).catch((error: unknown) => {
       this.#parts.log.warn({ application: fields.name, error }, 'failed to resume a publication on the first attempt')
       // The directory keeps retrying a record that no replica has accepted.
       if (asRoostError(error).code === 'RECORD_REFUSED') return
       this.#publications.delete(keyOf(fields))
       // The member's certificate may have expired, so publish under the node's identity alone.
-      if (statement !== undefined && owner.type !== 'guest') this.#resume({ fields, owner })
+      if (statement !== undefined && owner.type !== 'guest') this.#resume(unsigned)
     })
   }
 
@@ -378,6 +407,11 @@ function isSame(left: Owner, right: Owner): boolean {
 
 function keyOf({ name, instance }: Pick<PublicationFields, 'name' | 'instance'>): string {
   return `${name} ${instance}`
+}
+
+interface RunningUnit {
+  readonly member: string | undefined
+  readonly connect: ConnectInUnit | undefined
 }
 
 interface HomeCell {

@@ -34,7 +34,7 @@ export class JobSockets {
     // A job may use the plain API's paths, but nothing is signed for it.
     const server = await listenOnSocket(path, withPlainApi(listener, listener))
     server.maxConnections = CONNECTIONS_COUNT_MAX
-    this.#applications.adopt(job.unit, connect)
+    this.#applications.adopt(job, connect)
     let isUsed = false
     server.once('connection', () => (isUsed = true))
     let closing: Promise<void> | undefined

@@ -1,6 +1,8 @@
 import type { Log } from '../../../overlay/contract/index.ts'
 import {
+  accessListShape,
   parseSignedStatement,
+  type AccessList,
   type MemberStatement,
   type Plain,
   type PublicationFields,
@@ -9,7 +11,7 @@ import { checkPublication } from '../../../overlay/index.ts'
 import { decode, encode } from '../../codec/index.ts'
 import { DURABLE, mapDiskError, type DataDirectory, type Store } from '../../data/index.ts'
 
-/** The size limit for a stored publication. Its fields and two signed requests take less than 16 KB. */
+/** The size limit for a stored publication. Its fields, access list and two signed requests take less than 32 KB. */
 const PUBLICATION_BYTES_MAX = 65_536
 
 /**
@@ -25,6 +27,8 @@ export interface StoredPublication {
   readonly fields: PublicationFields
   readonly owner: Owner
   readonly statement?: MemberStatement
+  /** Who may connect besides the owner. */
+  readonly allow?: AccessList
 }
 
 /** Persists this node's publications so that they resume after a restart. */
@@ -75,10 +79,11 @@ function keyOf({ name, instance }: Pick<PublicationFields, 'name' | 'instance'>)
 }
 
 function parse(value: unknown): StoredPublication {
-  const { fields, owner, statement } = value as Record<keyof StoredPublication, unknown>
+  const { fields, owner, statement, allow } = value as Record<keyof StoredPublication, unknown>
   return {
     fields: checkPublication(fields),
     owner: owner as Owner,
     ...(statement !== undefined && { statement: parseSignedStatement(statement) }),
+    ...(allow !== undefined && { allow: accessListShape(allow, 'allow') }),
   }
 }

@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { Duplex } from 'node:stream'
+import { Duplex, PassThrough } from 'node:stream'
 import type { ConnectInUnit } from '../../../overlay/contract/index.ts'
 import {
   RoostError,
@@ -10,6 +10,7 @@ import {
   type SignedApplicationRecord,
 } from '../../../overlay/index.ts'
 import type { ApplicationPolicy } from '../../policy/index.ts'
+import type { Visitor } from './access.ts'
 
 /** The connect timeout. A local program accepts immediately if it is running. */
 const CONNECT_MS = 5_000
@@ -17,24 +18,10 @@ const CONNECT_MS = 5_000
 export interface Endpoints {
   readonly policy?: ApplicationPolicy
   readonly published: readonly SignedApplicationRecord[]
-  readonly vo: string
+  /** Throws `DENIED` unless the record's owner lets the visitor connect. */
+  readonly requireAllowed: (visitor: Visitor, record: SignedApplicationRecord['record']) => void
   /** Returns how to reach a record's endpoints, or undefined if they are in the host's network. */
   readonly connectorOf?: (record: SignedApplicationRecord['record']) => ConnectInUnit | undefined
-}
-
-/** The authenticated peer that requests a tunnel, and the record it wants to reach. */
-export interface TunnelAccess {
-  readonly peer: PeerId
-  readonly record: SignedApplicationRecord['record']
-  readonly vo: string
-}
-
-/**
- * Throws `DENIED` unless the record is published in this grid. The connection gate has already checked that the peer is
- * a member.
- */
-function requireMayConnect({ record, vo }: TunnelAccess): void {
-  if (record.vo !== vo) throw new RoostError('DENIED', `${record.name} is published in another grid`)
 }
 
 /**
@@ -44,9 +31,9 @@ function requireMayConnect({ record, vo }: TunnelAccess): void {
 export async function connectToEndpoint(
   peer: PeerId,
   asked: unknown,
-  { published, vo, policy, connectorOf }: Endpoints,
+  { published, requireAllowed, policy, connectorOf }: Endpoints,
 ): Promise<Duplex> {
-  const { name, instance, owner, endpoint } = parseTunnelRequest(asked)
+  const { name, instance, owner, endpoint, guest, isProbe } = parseTunnelRequest(asked)
   const signed = published.find(
     ({ record }) =>
       record.name === name && record.instance === instance && (owner === undefined || ownerOf(record) === owner),
@@ -54,7 +41,8 @@ export async function connectToEndpoint(
   const address = signed?.record.endpoints[endpoint]
   if (signed === undefined || address === undefined)
     throw new RoostError('APPLICATION_NOT_FOUND', `this node does not publish the requested endpoint of ${name}`)
-  requireMayConnect({ peer, record: signed.record, vo })
+  requireAllowed({ peer, guest }, signed.record)
+  if (isProbe) return new PassThrough()
   await policy?.requireConnect(peer, name)
   const { hostname, port } = new URL(address)
   const host = hostname.replace(/^\[|\]$/g, '')

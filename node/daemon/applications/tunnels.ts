@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { Log } from '../../../overlay/contract/index.ts'
+import type { Log, SignedStatement } from '../../../overlay/contract/index.ts'
 import {
   ANY_OWNER,
   RoostError,
@@ -19,6 +19,7 @@ import {
 import { joinStreams, type Network } from '../../net/index.ts'
 import type { OpenTunnel, TunnelEvent } from '../../api/index.ts'
 import type { ApplicationPolicy } from '../../policy/index.ts'
+import { isPrivate } from './access.ts'
 import { connectToEndpoint, type Endpoints } from './tunnel-end.ts'
 
 /** The maximum number of forwarded local ports. */
@@ -37,10 +38,12 @@ const AVOIDED_MS = 10_000
 const HEDGE_MS = 1_000
 /** How often a connection looks again for a service that has no healthy copy. */
 const RETRY_MS = 250
+/** How long publishers have to say whether the caller may connect, and how many of each owner's are asked. */
+const PROBE_MS = 3_000
+const PROBES_COUNT_MAX = 32
 
-export interface TunnelParts extends Pick<Endpoints, 'connectorOf'> {
+export interface TunnelParts extends Pick<Endpoints, 'connectorOf' | 'requireAllowed'> {
   readonly network: Network
-  readonly vo: string
   readonly log: Log
   readonly policy?: ApplicationPolicy
   /** Returns this node's publications, which are the only valid targets of inbound tunnels. */
@@ -66,10 +69,11 @@ export class Tunnels {
 
   /**
    * Forwards a loopback port (0 picks a free one) to the application `name` until `signal` aborts. Rejects with
-   * `APPLICATION_NOT_FOUND`, `PORT_TAKEN`, `BUSY`, or `ID_AMBIGUOUS` if no owner is given and several publish the name.
+   * `APPLICATION_NOT_FOUND`, `DENIED`, `PORT_TAKEN`, `BUSY`, or `ID_AMBIGUOUS` if no owner is given, the caller does
+   * not publish the name, and several others share it with the caller.
    */
-  async open(name: string, options: Parameters<OpenTunnel>[1]): Promise<{ readonly port: number }> {
-    this.#parts.policy?.requireForward(name, options.guest)
+  async open(name: string, options: Parameters<OpenTunnel>[1]): ReturnType<OpenTunnel> {
+    this.#parts.policy?.requireForward(name, options.guest?.signer)
     const { once = false } = options
     const countMax = once ? SINGLE_USE_COUNT_MAX : LISTENERS_COUNT_MAX
     if ([...this.#listeners].filter(({ isSingleUse }) => isSingleUse === once).length >= countMax)
@@ -81,10 +85,11 @@ export class Tunnels {
       listener.close()
     }
     try {
-      const port = await listener.open(options.port)
+      const owner = await listener.chooseOwner(options.member ?? this.#parts.network.self)
+      const port = await listener.listen(options.port)
       if (options.signal.aborted) close()
       else options.signal.addEventListener('abort', close, { once: true })
-      return { port }
+      return { port, owner }
     } catch (thrown) {
       close()
       throw thrown
@@ -106,7 +111,7 @@ class Listener {
   readonly isSingleUse: boolean
   readonly #parts: TunnelParts
   readonly #name: string
-  readonly #guest: string | undefined
+  readonly #guest: SignedStatement | undefined
   readonly #node: string | undefined
   /**
    * The owner of the target application. It is fixed when the port opens, so that another owner who publishes the same
@@ -137,10 +142,47 @@ class Listener {
     this.#server.maxConnections = CONNECTIONS_COUNT_MAX
   }
 
-  async open(port: number): Promise<number> {
-    // Report a mistyped name now rather than on the first connection.
-    this.#owner ??= onlyOwner(this.#name, await this.#records())
-    if ((await this.#records()).length === 0) throw notPublished(this.#name)
+  /** Fixes the owner. A mistyped or private name is reported now rather than on the first connection. */
+  async chooseOwner(caller: string): Promise<string> {
+    const byOwner = Map.groupBy(await this.#records(), ({ record }) => ownerOf(record))
+    // A port for one connection reports a refusal at once anyway.
+    const needsNoProbe = byOwner.has(caller) || (this.isSingleUse && byOwner.size === 1)
+    const owners = needsNoProbe ? [...byOwner.keys()] : await this.#sharingOwners(byOwner)
+    if (owners.length === 0) throw notPublished(this.#name)
+    if (this.#owner !== undefined) return this.#owner
+    if (owners.length > 1 && !byOwner.has(caller)) throw ambiguousOwnerError(this.#name, owners)
+    this.#owner = byOwner.has(caller) ? caller : owners[0]!
+    if (byOwner.size > 1) [this.#resolved, this.#copies] = [undefined, undefined]
+    return this.#owner
+  }
+
+  /** Leaves out the owners whose publishers all refuse the caller. Throws a refusal if that leaves none. */
+  async #sharingOwners(byOwner: ReadonlyMap<string, readonly SignedApplicationRecord[]>): Promise<string[]> {
+    const asked = [...byOwner].map(async ([owner, records]) => {
+      const targets = tunnelTargets(records.slice(0, PROBES_COUNT_MAX)).filter(({ request }) => request.endpoint === 0)
+      await Promise.any(targets.map((target) => this.#probe(target)))
+      return owner
+    })
+    const outcomes = await Promise.allSettled(asked)
+    const owners = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? outcome.value : []))
+    const [first] = outcomes
+    if (owners.length === 0 && first?.status === 'rejected') throw (first.reason as AggregateError).errors[0]
+    return owners
+  }
+
+  /** Rejects only if the publisher says that the name is not shared with the caller. */
+  async #probe({ publisher, request }: TunnelTarget): Promise<void> {
+    const signal = AbortSignal.timeout(PROBE_MS)
+    const asking = this.#open({ publisher, request: { ...request, isProbe: true } }, signal)
+    try {
+      // The signal does not end a dial.
+      await Promise.race([asking.then((stream) => stream.destroy()), sleep(PROBE_MS, undefined, { ref: false })])
+    } catch (thrown) {
+      if (isPrivate(thrown)) throw thrown
+    }
+  }
+
+  async listen(port: number): Promise<number> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', (cause: NodeJS.ErrnoException) => reject(listenError(cause, port)))
       this.#server.listen({ host: '127.0.0.1', port }, resolve)
@@ -160,9 +202,9 @@ class Listener {
     socket.on('error', () => {})
     socket.once('close', () => this.#sockets.delete(socket))
     this.#connect(socket).catch((thrown: unknown) => {
-      const { code, message } = asRoostError(thrown)
+      const { code, message, hint } = asRoostError(thrown)
       this.#parts.log.info({ application: this.#name, code }, 'no endpoint available for a tunnel connection')
-      this.#onEvent({ type: 'failed', code, message })
+      this.#onEvent({ type: 'failed', code, message, hint })
       socket.resetAndDestroy()
     })
   }
@@ -192,7 +234,7 @@ class Listener {
         this.#resolved = undefined
       }
     }
-    if (targets.length === 0 || isPolicyDenial(failure)) throw failure
+    if (targets.length === 0 || isDenial(failure)) throw failure
     throw new RoostError(
       'ENDPOINT_UNREACHABLE',
       `cannot connect to any of the ${targets.length} endpoints of ${this.#name}`,
@@ -231,13 +273,15 @@ class Listener {
       this.#avoided.set(keyOf(target), performance.now() + AVOIDED_MS)
     }
     for (const attempt of attempts) attempt.then((one) => one === winner || one.stream.destroy()).catch(() => {})
-    if (!winner && failures.length === targets.length && failures.every(isPolicyDenial)) throw failures[0]
+    if (!winner && failures.length === targets.length && failures.every(isDenial)) throw failures[0]
     return winner
   }
 
-  async #open({ publisher, request }: TunnelTarget, signal: AbortSignal): Promise<Duplex> {
+  async #open({ publisher, request: asked }: TunnelTarget, signal: AbortSignal): Promise<Duplex> {
     const { network, published } = this.#parts
-    if (this.#guest !== undefined) await this.#parts.policy?.requireGuestConnect(this.#guest, this.#name, publisher)
+    const guest = this.#guest
+    if (guest) await this.#parts.policy?.requireGuestConnect(guest.signer, this.#name, publisher)
+    const request = { ...asked, ...(guest && { guest }) }
     if (publisher === network.self)
       return await connectToEndpoint(publisher, request, { ...this.#parts, published: published() })
     return await network.openTunnel(publisher, request as unknown as Plain, signal)
@@ -274,11 +318,8 @@ function keyOf({ publisher, request: { instance, endpoint } }: TunnelTarget): st
   return `${publisher} ${instance} ${endpoint}`
 }
 
-function onlyOwner(name: string, records: readonly SignedApplicationRecord[]): string {
-  const owners = [...new Set(records.map(({ record }) => ownerOf(record)))]
-  if (owners.length > 1) throw ambiguousOwnerError(name, owners)
-  if (owners[0] === undefined) throw notPublished(name)
-  return owners[0]
+function isDenial(thrown: unknown): boolean {
+  return isPolicyDenial(thrown) || isPrivate(thrown)
 }
 
 function notPublished(name: string): RoostError {

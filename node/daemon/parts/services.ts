@@ -4,7 +4,7 @@ import { currentRequest } from '../../api/index.ts'
 import { startPolicies, type Policies } from '../../policy/index.ts'
 import { startQuotas } from '../../quota/index.ts'
 import { DaemonGroups, GroupDatabase, openTombstones, type RestoredState } from '../../replica/index.ts'
-import { DaemonApplications, Tunnels } from '../applications/index.ts'
+import { DaemonApplications, requireAllowed, Tunnels } from '../applications/index.ts'
 import { followRecoveryOrders, listOutdated } from '../recovery.ts'
 import type { Discovering } from './neighbours.ts'
 
@@ -33,7 +33,15 @@ export async function startServices(earlier: Discovering, cleanups: AsyncDisposa
     nodes: client ? { list: () => client.list(), hasSeveralCells: () => client.isListPartial } : discovery,
     hasFallback: options.discovery?.hasFallbacks ?? true,
   })
-  const applications = await DaemonApplications.start({ isClient, data, network, discovery, trust: vo.trust, log })
+  const applications = await DaemonApplications.start({
+    isClient,
+    data,
+    network,
+    discovery,
+    trust: vo.trust,
+    members: vo.members,
+    log,
+  })
   cleanups.defer(() => applications.stop())
   const outdated = (): string[] => listOutdated(link, discovery)
   const database = await GroupDatabase.open(data.file('groups'), log)
@@ -64,10 +72,15 @@ export async function startServices(earlier: Discovering, cleanups: AsyncDisposa
   cleanups.defer(quota.stop)
   const tunnels = new Tunnels({
     network,
-    vo: vo.fingerprint,
     log,
     policy: policies.applications,
     published: () => applications.published(),
+    requireAllowed: (visitor, record) =>
+      requireAllowed(
+        { self: network.self, roster: vo.roster, trust: vo.trust },
+        visitor,
+        applications.audienceOf(record),
+      ),
     connectorOf: (record) => applications.connectorOf(record),
     resolve: (name, options) => applications.resolveWithCopies(name, { ...options, mustAnswer: true }),
   })

@@ -114,8 +114,8 @@ describe('an application', () => {
 
   test("is scoped to its owner, and a bare name means the caller's own", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
-    const mine = await first.machine.json('app', 'publish', 'till', '--port', '1')
-    const theirs = await second.machine.json('app', 'publish', 'till', '--port', '2')
+    const mine = await first.machine.json('app', 'publish', 'till', '--port', '1', '--allow', 'everyone')
+    const theirs = await second.machine.json('app', 'publish', 'till', '--port', '2', '--allow', 'everyone')
     expect([mine.owner, theirs.owner]).toEqual([mine.member, theirs.member])
     expect(mine.owner).not.toBe(theirs.owner)
     const { stdout } = await first.machine.run('app', 'find', 'Name == "till"')

@@ -63,7 +63,7 @@ describe.skipIf(whyNot !== undefined)('nodes behind NAT', () => {
     expect(ran).toMatchObject({ status: 7, stdout: 'from 0\n' })
 
     const server = inside(homeHost, "require('http').createServer((_, r) => r.end('served at home')).listen(8080)")
-    await home.run('app', 'publish', 'web', '--port', '8080')
+    await home.run('app', 'publish', 'web', '--port', '8080', '--allow', 'everyone')
     await until('it is known', async () => (await hut.json('app', 'find')).applications.length === 1)
     const tunnel = new Promise<ChildProcess>(
       (resolve) => void hut.runWith({ onSpawn: resolve }, 'app', 'connect', 'web', '9000'),

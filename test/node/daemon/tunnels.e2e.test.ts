@@ -1,7 +1,11 @@
+import type { ChildProcess } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { request, type IncomingMessage } from 'node:http'
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
+import { tmpdir, userInfo } from 'node:os'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { gridOf, networkIn, type Member } from '../../support/machines.ts'
@@ -10,16 +14,18 @@ import { askRaw, socketOf } from '../../support/raw-http.ts'
 
 /** Tests tunnels between real daemons to servers in this process. */
 
+const SHARED_DIR = mkdtempSync(join(tmpdir(), 'roost-shared-'))
 const machines: Machine[] = []
 const servers: Server[] = []
 let grid: Member[]
 beforeAll(async () => {
-  grid = await gridOf(3, machines)
+  grid = await gridOf(3, machines, { ROOST_SHARED_DIR: SHARED_DIR })
 })
 afterAll(async () => {
   expect(machines.flatMap(({ uncaught }) => uncaught)).toEqual([])
   for (const server of servers) server.close()
   await Promise.all(machines.map((machine) => machine.end()))
+  rmSync(SHARED_DIR, { recursive: true })
 })
 
 /** Starts a server on a local port. */
@@ -33,8 +39,8 @@ async function program(onSocket: (socket: Socket) => void): Promise<number> {
   return (server.address() as AddressInfo).port
 }
 
-async function publish(member: Member, name: string, ports: readonly number[]): Promise<void> {
-  const body = JSON.stringify({ name, endpoints: ports.map((port) => `tcp://127.0.0.1:${port}`) })
+async function publish(member: Member, name: string, ports: readonly number[], allow = ['everyone']): Promise<void> {
+  const body = JSON.stringify({ name, allow, endpoints: ports.map((port) => `tcp://127.0.0.1:${port}`) })
   const headers = { 'content-type': 'application/json' }
   const answer = await askRaw(socketOf(member.machine.dataDir), '/applications', { method: 'POST', headers, body })
   expect(answer.body).toMatchObject({ name })
@@ -231,6 +237,67 @@ describe('a tunnel', () => {
 })
 
 describe('tunnel access control', () => {
+  test('a server is private until its owner allows a member or group, and each connection is checked', async () => {
+    const [first, second, third] = grid as [Member, Member, Member]
+    const port = String(await program((socket) => socket.end('notes')))
+    const share = async (...flags: string[]): Promise<string> =>
+      (await second.machine.run('app', 'publish', 'notes', '--port', port, ...flags)).stderr
+    const visitor = (await third.machine.ask('/vo/sessions')).member.id
+    expect(await share()).toContain('only you can connect')
+    const own = await open(second, 'notes')
+    expect(await received(own.port)).toBe('notes')
+    for (const name of ['notes', 'any/notes'])
+      expect((await first.machine.run('app', 'connect', name)).stderr).toMatch(
+        /not shared it with you.*ask .* to repeat `roost app publish notes` with `--allow \S+`/s,
+      )
+    expect(await share('--allow', 'nobody')).toContain('MEMBER_NOT_FOUND')
+
+    await first.machine.json('vo', 'group', 'add', 'readers', visitor)
+    await expect.poll(() => share('--allow', 'readers')).toContain('you and group:readers can connect')
+    const tunnel = await open(third, 'notes')
+    expect(await received(tunnel.port)).toBe('notes')
+    expect((await first.machine.run('app', 'connect', 'notes')).stderr).toContain('DENIED')
+    await share()
+    await expect(received(tunnel.port)).rejects.toMatchObject({ code: 'ECONNRESET' })
+    await until('it says why', () => tunnel.lines.some(({ code, hint }) => code === 'DENIED' && /--allow/.test(hint)))
+    await share('--allow', visitor)
+    expect(await received(tunnel.port)).toBe('notes')
+    for (const one of [own, tunnel]) one.close()
+  })
+
+  test("another member's private name does not make a lookup ambiguous", async () => {
+    const [first, second, third] = grid as [Member, Member, Member]
+    await publish(second, 'wiki', [await program((socket) => socket.end('shared'))])
+    await publish(third, 'wiki', [await program((socket) => socket.end('private'))], [])
+    const tunnels = [await open(first, 'wiki'), await open(first, 'wiki', { owner: 'any' })]
+    for (const tunnel of tunnels)
+      for (let count = 0; count < 3; count++) expect(await received(tunnel.port)).toBe('shared')
+    for (const tunnel of tunnels) tunnel.close()
+  })
+
+  test("a guest connects as themselves, not as the daemon's user", async () => {
+    const [first, second] = grid as [Member, Member]
+    const guest = new Machine({ ROOST_SHARED_DIR: SHARED_DIR, ROOST_USER_NAME: 'guest' })
+    machines.push(guest)
+    await first.machine.json('node', 'guests', 'on')
+    await guest.json('join', (await first.machine.json('invite')).ticket, '--via', userInfo().username)
+    const host = (await first.machine.ask('/vo/sessions')).member.id
+    const port = await program((socket) => socket.end('diary'))
+    await publish(first, 'own-diary', [port], [])
+    await publish(second, 'diary', [port], [host])
+    for (const name of ['own-diary', 'diary'])
+      expect((await guest.run('app', 'connect', name)).stderr).toContain('`--allow guest`')
+    await publish(second, 'diary', [port], ['guest'])
+    expect((await first.machine.run('app', 'connect', 'diary')).stderr).toContain('not shared it with you')
+    const connecting = Promise.withResolvers<ChildProcess>()
+    const running = guest.runWith({ onSpawn: connecting.resolve }, 'app', 'connect', 'diary')
+    const child = await connecting.promise
+    const [address] = await once(child.stdout!, 'data')
+    expect(await received(Number(String(address).split(':')[1]))).toBe('diary')
+    child.kill('SIGINT')
+    await running
+  })
+
   test("a name reaches only its owner's endpoints, not those of another publisher", async () => {
     const [first, second, third] = grid as [Member, Member, Member]
     await publish(second, 'till', [await program((socket) => socket.end('mine'))])
@@ -282,7 +349,7 @@ describe('tunnel access control', () => {
       expect(await code(asked)).toBe('open')
       await askRaw(socketOf(first.machine.dataDir), '/applications/vault', { method: 'DELETE' })
       expect(await code(asked)).toBe('APPLICATION_NOT_FOUND')
-      const elsewhere = JSON.stringify({ name: 'vault', endpoints: ['tcp://192.0.2.1:22'] })
+      const elsewhere = JSON.stringify({ name: 'vault', allow: ['everyone'], endpoints: ['tcp://192.0.2.1:22'] })
       const headers = { 'content-type': 'application/json' }
       await askRaw(socketOf(first.machine.dataDir), '/applications', { method: 'POST', headers, body: elsewhere })
       expect(await code(asked)).toBe('DENIED')

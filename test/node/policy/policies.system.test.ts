@@ -84,7 +84,15 @@ describe.skipIf(NO_OWNERS)('policies in a grid with different owners', () => {
     const server = createServer((socket) => socket.on('error', () => {}).end('hello')).listen(0, '127.0.0.1')
     onTestFinished(() => void server.close())
     await once(server, 'listening')
-    await alice.json('app', 'publish', 'web', '--port', String((server.address() as AddressInfo).port))
+    await alice.json(
+      'app',
+      'publish',
+      'web',
+      '--allow',
+      'bob',
+      '--port',
+      String((server.address() as AddressInfo).port),
+    )
     await until('bob finds it', () =>
       bob.ask('/applications/web').then(
         (reply) => 'applications' in reply,
