@@ -56,6 +56,7 @@ export interface JobOptions {
   readonly children?: number
   readonly childrenCores?: number
   readonly service?: string
+  readonly allow?: readonly string[]
   readonly standby?: true
   readonly healthPath?: string
   readonly healthCmd?: string
@@ -326,6 +327,12 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       flags: '--service <name>',
       help: 'keep --nodes copies of a server that listens on $PORT running under this application name',
       field: 'service.name',
+    },
+    {
+      flags: '--allow <names>',
+      help: 'members, groups or `everyone` who may connect to the service besides you (repeatable)',
+      parse: collect,
+      fields: ({ allow = [] }) => ({ allow: allow.flatMap((names) => names.split(',').map((name) => name.trim())) }),
     },
     { flags: '--standby', help: 'run one copy at a time, and keep the others ready', field: 'service.standby' },
     {

@@ -123,7 +123,13 @@ export async function setPublished({ order, socket }: Unit, isPublished: boolean
   if (!call && !isPublished) return
   if (!call) throw new RoostError('UNIT_FAILED', 'the unit has no socket to its daemon')
   const attributes = { [SERVICE_OWNER_ATTRIBUTE]: order.owner }
-  const body = JSON.stringify({ name, endpoints: [`tcp://${HOST}:${port}`], attributes, ttlMs: TTL_MS })
+  const body = JSON.stringify({
+    name,
+    endpoints: [`tcp://${HOST}:${port}`],
+    attributes,
+    ttlMs: TTL_MS,
+    allow: order.allow,
+  })
   const response = await (isPublished
     ? call('http://roost/applications', { method: 'POST', headers: { 'content-type': 'application/json' }, body })
     : call(`http://roost/applications/${name}`, { method: 'DELETE' }))

@@ -333,10 +333,15 @@ export const JOB_FIELDS = {
     read: readQueue,
     parsed: table({ name: text, where: text }, 'name'),
   },
-  /** For a reservation: who may use it besides its owner. The client resolves names to an `AccessList`. */
+  /** For a service or a reservation: who may use it besides its owner. The client resolves names to an `AccessList`. */
   allow: {
     format: 5,
-    file: { allow: doc(list(verbatim), 'The groups and members who may also run jobs in this reservation.') },
+    file: {
+      allow: doc(
+        list(verbatim),
+        'The members and groups, or `everyone`, who may also use this service or reservation.',
+      ),
+    },
     read: readAllow,
     parsed: texts,
   },

@@ -8,7 +8,7 @@ import { elementCountOf, LISTED_COUNT_MAX, type ArrayDescription, type Each } fr
  * fields must therefore stay on upgraded nodes. Each node announces the newest job format that it reads; the first
  * release reads format 1 and announces nothing.
  */
-export const JOB_FORMAT = 6
+export const JOB_FORMAT = 7
 export const JOB_FORMAT_ATTRIBUTE = 'JobFormat'
 /** The job format of the nodes that checkpoint a gang in steps. */
 export const ROUNDS_FORMAT = 5
@@ -30,6 +30,8 @@ interface ExtendedFields {
   readonly nodes?: number
   readonly tasks?: object
   readonly checkpoint?: object
+  readonly service?: object
+  readonly allow?: readonly string[]
   readonly each?: Each
   readonly container?: string
   readonly after?: readonly { readonly job: string; readonly on: string }[]
@@ -52,6 +54,7 @@ export function jobFormatOf(description: ExtendedFields): number {
     hasOtherFields(description.each ?? {}, EACH_FIELDS) ? 5 : 1,
     stagingUrlsOf(description).some((url) => FTP_URL.test(url)) ? 5 : 1,
     description.stage.snapshot?.version === undefined ? 1 : 5,
+    description.service && description.allow ? 7 : 1,
   )
 }
 

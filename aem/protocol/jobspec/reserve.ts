@@ -42,7 +42,8 @@ export function readReserve(job: FieldReader): Reserve | undefined {
 export function readAllow(job: FieldReader): readonly string[] | undefined {
   const names = job.texts('allow', ACCESS_LIST_BOUNDS)
   if (names.length === 0) return undefined
-  if (job.take('reserve') === undefined) throw malformedJob(['allow'], 'this field applies only to a reservation')
+  if (job.take('reserve') === undefined && job.take('service') === undefined)
+    throw malformedJob(['allow'], 'this field applies only to a service or a reservation')
   return names
 }
 

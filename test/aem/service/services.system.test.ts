@@ -78,7 +78,7 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap', 'python3']))('services',
     const flags = ['--service', 'web', '-n', '2', '--health-path', '/', '--where', where]
     jobs.web = (await owner.json('submit', ...flags, 'web.yaml')).id
     const service = { name: 'db', standby: true, health: { command: 'test ! -e sick', interval: '2s', retries: 1 } }
-    const job = { run: ['python3', '-c', COUNTER], nodes: 2, where, mounts: ['state:/'], service }
+    const job = { run: ['python3', '-c', COUNTER], nodes: 2, where, mounts: ['state:/'], service, allow: ['everyone'] }
     jobs.db = (await owner.ask('/v1/jobs', { job })).id
   }, 120_000)
 
@@ -109,6 +109,7 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap', 'python3']))('services',
     const copies = await copiesOf('web', members[1]!.machine)
     expect(copies).toMatchObject([{ owner: member }, { owner: member }])
     expect(copies[0].publisher).not.toBe(copies[1].publisher)
+    await expect(connect(members[1]!.machine, 'web')).rejects.toThrow(/submit the service again with `--allow /)
   })
 
   test('both modes survive the loss of a machine, whose unsaved writes are discarded', async () => {
@@ -141,6 +142,10 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap', 'python3']))('services',
     await owner.kill(members[0]!.daemon)
     await get(`${db}sick`)
     console.log(await stream(db, (reply) => reply === 'xxx'))
-    expect((await other.run('show', jobs.db)).stdout).toMatch(/unhealthy: the check exited with 1/)
+    expect((await other.run('show', jobs.db)).stdout).toMatch(/only its owner and admins see why/)
+    members[0]!.daemon = await owner.up()
+    await expect
+      .poll(async () => (await owner.run('show', jobs.db)).stdout)
+      .toMatch(/unhealthy: the check exited with 1/)
   })
 })

@@ -15,7 +15,7 @@ export async function services({ seed, grid, history }: Context): Promise<Worklo
   const run = `${marks.prelude}; unit=web/$ROOST_UNIT; printf ${PAGE} >index.html
     while mark tick; do sleep 2; done &
     exec /usr/bin/python3 -m http.server --bind 127.0.0.1 $PORT 2>/dev/null`
-  await admin.call('POST', '/jobs', { job: { run, nodes: 2, service: { name: 'web', standby } } })
+  await admin.call('POST', '/jobs', { job: { run, nodes: 2, allow: ['everyone'], service: { name: 'web', standby } } })
   await insist(() => admin.call('GET', '/applications/web'))
 
   function visitor(member: Member): Client {
