@@ -1,6 +1,6 @@
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { splitElement, warningsIn, type JobEvent, type OutputStream } from '../protocol/index.ts'
+import { hasHiddenFailure, splitElement, warningsIn, type JobEvent, type OutputStream } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { readingHeaders } from './read-authorization.ts'
 import { isTransient, RESUME_WITHIN_MS, resuming, type ResumePolicy } from './resuming.ts'
@@ -29,15 +29,34 @@ export function jobName(context: CommandContext, text: string): string {
   return `${last}${element}`
 }
 
-/** Fetches the public view of a job. */
-export function findJob(context: CommandContext, text: string): Promise<Job> {
-  return requestJson<Job>(context, `/jobs/${jobName(context, text)}`)
+/**
+ * Fetches the public view of a job, and why it failed if the user may know. That takes a signature if the daemon is not
+ * logged in as the user.
+ */
+export async function findJob(context: CommandContext, text: string): Promise<Job> {
+  const job = await requestJson<Job>(context, `/jobs/${jobName(context, text)}`)
+  return hasHiddenFailure(job) ? signedJob(context, job.id) : job
 }
 
 /** Fetches a job, including its private details if the user owns it. */
 export async function showJob(context: CommandContext, text: string): Promise<Job> {
-  const { id } = await findJob(context, text)
+  const { id } = await requestJson<Job>(context, `/jobs/${jobName(context, text)}`)
+  return signedJob(context, id)
+}
+
+async function signedJob(context: CommandContext, id: string): Promise<Job> {
   return requestJson<Job>(context, `/jobs/${id}`, { headers: await readingHeaders(context, id) })
+}
+
+/** Reads one event again with the user's signature, like `findJob`. */
+async function signedEvent(context: CommandContext, id: string, event: JobEvent): Promise<JobEvent> {
+  const path = `http://roost/aem/jobs/${id}/events?from=${event.number}&follow=false`
+  const response = await context.fetch(path, { headers: await readingHeaders(context, id) })
+  for await (const line of linesOf(chunksOf(response))) {
+    const first = JSON.parse(line) as JobEvent
+    return first.number === event.number ? first : event
+  }
+  return event
 }
 
 export interface FollowEventsOptions {
@@ -67,6 +86,7 @@ export async function* jobEvents(
       })
   }
   let isDisconnected = false
+  let mayBeOwner = true
   const onBreak = (): void => {
     if (!isDisconnected)
       context.output.progress(`the daemon is not responding; retrying for ${RESUME_WITHIN_MS / 1000} s`)
@@ -77,8 +97,12 @@ export async function* jobEvents(
     for await (const line of resuming(open, { patienceMs, onBreak }, signal)) {
       if (isDisconnected) context.output.progress('reconnected to the daemon')
       isDisconnected = false
-      const event = JSON.parse(line) as JobEvent
+      let event = JSON.parse(line) as JobEvent
       if (event.number < next) continue
+      if (mayBeOwner && hasHiddenFailure(event)) {
+        event = await signedEvent(context, id, event)
+        mayBeOwner = !hasHiddenFailure(event)
+      }
       next = event.number + 1
       hasEnded = event.type === 'ended'
       yield event

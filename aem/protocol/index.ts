@@ -89,6 +89,10 @@ export {
 export {
   attemptsOf,
   describeExit,
+  hasHiddenFailure,
+  hideEventFailure,
+  hideExitReason,
+  hideFailure,
   eventText,
   EXIT_CODES,
   exitCodeOf,

@@ -1,5 +1,5 @@
 import type { Host } from '../../overlay/contract/index.ts'
-import { publicEvent, isRangeEvent, type JobEvent, type JobView } from '../protocol/index.ts'
+import { hideEventFailure, publicEvent, isRangeEvent, type JobEvent, type JobView } from '../protocol/index.ts'
 
 /** Events that every job goes through. They are in the job's own log, so the daemon logs them at debug level. */
 const ROUTINE_EVENTS: ReadonlySet<string> = new Set(['matched', 'placed', 'unit-started', 'unit-exited', 'elements'])
@@ -10,10 +10,10 @@ export function announceEvent(host: Host, event: JobEvent, view: JobView): void 
   const isRange = isRangeEvent(event)
   const level = isRange || ROUTINE_EVENTS.has(event.type) ? 'debug' : 'info'
   host.log[level]({ job: view.id, event: event.type, state: view.state }, 'job event')
-  void publish(host, view.id, isRange ? event : publicEvent(event))
+  void publish(host, view.id, isRange ? event : hideEventFailure(publicEvent(event)))
 }
 
-/** Notifies watchers through pub/sub, on a best-effort basis. The job's log is authoritative. */
+/** Notifies watchers through pub/sub, which every node can read, on a best-effort basis. The job's log is authoritative. */
 async function publish(host: Host, jobId: string, event: ReturnType<typeof publicEvent>): Promise<void> {
   try {
     await host.events.publish(`job:${jobId}`, event)

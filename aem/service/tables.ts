@@ -6,6 +6,7 @@ import {
   cpuMsOf,
   describeUnavailableLog,
   exitCodeOf,
+  hideFailure,
   isFinal,
   jobNumberOf,
   parseUnitId,
@@ -18,7 +19,7 @@ import {
 } from '../protocol/index.ts'
 import type { DiskArchive, UsageLedger } from '../store/index.ts'
 import { summaryOf, unitInterruptionOf } from './api/index.ts'
-import { isState } from './http/index.ts'
+import { isState, seesFailures } from './http/index.ts'
 
 export interface TableSources {
   readonly host: Pick<Host, 'self' | 'nodes' | 'trust'>
@@ -43,7 +44,7 @@ const UNIT_COLUMNS = {
 } as const
 const ID_COLUMNS = { owner_id: ['TEXT', "The owner's id"], node_id: ['TEXT', "The node's id"] } as const
 
-/** Returns the job plugin's SQL tables. They have only what `roost ps`, `top` and `usage` show to every member. */
+/** Returns the job plugin's SQL tables. They have only what `roost ps`, `top` and `usage` show. */
 export function jobTables(sources: TableSources): readonly Table[] {
   return [jobsTable(sources), unitsTable(sources), usageTable(sources)]
 }
@@ -59,7 +60,7 @@ function jobsTable({ host, agent, launcher, logGroups, archive }: TableSources):
       name: ['TEXT', 'Job name'],
       owner: ['TEXT', 'Member who owns it'],
       state: ['TEXT', 'State, as in `roost ps`'],
-      reason: ['TEXT', 'Explanation of the state'],
+      reason: ['TEXT', 'Explanation of the state; only the owner and admins see why a job failed'],
       exit_code: ['INTEGER', 'NULL until it ends'],
       units: ['INTEGER', 'Number of units'],
       elements: ['INTEGER', 'Size of the array, or NULL'],
@@ -71,7 +72,7 @@ function jobsTable({ host, agent, launcher, logGroups, archive }: TableSources):
       ...ID_COLUMNS,
       interruption: ['TEXT', 'For a running job: `frozen`, `suspended`, `out-of-contact`, `starved` or NULL'],
     }),
-    async *rows({ bounds, report }) {
+    async *rows({ bounds, report, reader }) {
       await logGroups.waitForTakeover()
       for (const log of logGroups.statuses())
         if (log.isControlled || !hasLeftGrid(log, host))
@@ -85,7 +86,7 @@ function jobsTable({ host, agent, launcher, logGroups, archive }: TableSources):
           name: job.name,
           state: job.state,
           interruption: job.interruption,
-          reason: job.reason,
+          reason: (seesFailures(host.trust, reader, job.owner) ? job : hideFailure(job)).reason,
           exit_code: job.exitCode,
           units: job.unitsCount,
           elements: view.array?.indexes.length,

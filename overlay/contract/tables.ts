@@ -1,4 +1,4 @@
-/** A table that a plugin supplies to `roost sql`. Any node can ask for its rows, so they must hold nothing private. */
+/** A table that a plugin supplies to `roost sql`. Any node can ask for its rows, so they may hold only what `TableRead.reader` may see. */
 export interface Table extends TableSchema {
   /** Yields the rows. A slow source should be asynchronous, so that the daemon stays responsive. */
   rows(read: TableRead): Iterable<TableRow> | AsyncIterable<TableRow>
@@ -28,6 +28,8 @@ export interface TableColumn {
 export type TableRow = Readonly<Record<string, unknown>>
 
 export interface TableRead {
+  /** The id of the member who runs the query, if that is proven. */
+  readonly reader?: string | undefined
   /** What the query's filter implies, by column. A table may use this to skip rows, and need not. */
   readonly bounds: ReadonlyMap<string, ColumnBounds>
   /** Set when a query is followed. A table with `position` then yields the rows after it, up to and including `until`. */

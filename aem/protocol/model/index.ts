@@ -52,6 +52,7 @@ export {
   type JobState,
 } from './events.ts'
 export { describeExit } from './exit-text.ts'
+export { hasHiddenFailure, hideEventFailure, hideExitReason, hideFailure } from './hidden-failure.ts'
 export {
   isActive,
   isRunning,

@@ -1,6 +1,7 @@
 import { shape, type Crypto, type PeerId, type Plain } from '../../../overlay/index.ts'
 import { unitExit, unitId, unitUsage, wallMs, type UnitExit } from '../base/index.ts'
 import { CORES_MAX, NAME_CHARS_MAX, GPUS_MAX } from '../jobspec/index.ts'
+import { hideExitReason } from './hidden-failure.ts'
 import { fractionOf } from './unit-gpu.ts'
 import type { UnitEvent } from './unit-log.ts'
 import type { UnitOrder } from './unit-order.ts'
@@ -65,7 +66,7 @@ export function recordOf(
       milliGpus: Math.ceil(1_000 * gpuCountOf(order)) || undefined,
       startedAtMs: find('started')?.atMs ?? exited.atMs,
       endedAtMs: exited.atMs,
-      exit: withoutOptionalReason(exited.exit),
+      exit: hideExitReason(withoutOptionalReason(exited.exit)),
       usage: exited.usage ?? {},
     },
     signer,

@@ -1,6 +1,6 @@
 import { asRoostError, Backoff, type CallEnv, type PeerId } from '../../../overlay/index.ts'
 import { Waker } from '../base/index.ts'
-import { parseJobEvent, publicEvent, type JobEvent } from '../model/index.ts'
+import { hasHiddenFailure, parseJobEvent, publicEvent, type JobEvent } from '../model/index.ts'
 import { isStopping } from '../ports/index.ts'
 
 /** The most out-of-order events to buffer. The furthest ahead are dropped, and read from the log later. */
@@ -29,7 +29,7 @@ const READ_BACKOFF = { firstMs: 250, lastMs: 10_000 } as const
 /**
  * Delivers each event of a job once, in order. Pub/sub hints may be lost, duplicated, reordered or forged, so the
  * controller's log is the source of truth. A hint is used directly only if it comes from the controller and is next in
- * sequence. A gap, a hint from another node, or silence triggers a read from the cursor.
+ * sequence. A gap, a hidden failure, a hint from another node, or silence triggers a read from the cursor.
  */
 export class JobFeed {
   readonly #env: Pick<CallEnv<never, never>, 'rng' | 'sleep'>
@@ -40,6 +40,8 @@ export class JobFeed {
   #next: number
   #missingCount = 0
   #isNudged = false
+  /** Set when a hint has arrived without the text that only the log has. */
+  #isBehind = false
   #hasEnded = false
   #isStopped = false
 
@@ -68,6 +70,10 @@ export class JobFeed {
       event = publicEvent(parseJobEvent(value))
     } catch {
       return
+    }
+    if (hasHiddenFailure(event)) {
+      this.#isBehind ||= event.number >= this.#next
+      return this.#waker.wake()
     }
     this.#keep(event)
     this.#give()
@@ -98,7 +104,7 @@ export class JobFeed {
   async #listen(count: number): Promise<boolean> {
     const before = this.#next
     for (let leftCount = count; leftCount > 0; leftCount--) {
-      if (this.#isStopped || this.#hasEnded || this.#ahead.size > 0 || this.#isNudged) break
+      if (this.#isStopped || this.#hasEnded || this.#ahead.size > 0 || this.#isNudged || this.#isBehind) break
       const next = this.#next
       await this.#waker.wait(FEED_READ_MS)
       if (this.#next > next) leftCount = 2
@@ -116,6 +122,7 @@ export class JobFeed {
 
   /** Reads from the log, and returns whether to read again at once. */
   async #read(): Promise<boolean> {
+    this.#isBehind = false
     try {
       // Start one event early, so that a feed resumed after the final event sees that the job has ended.
       const events = await this.#source.read(Math.max(1, this.#next - 1))

@@ -36,7 +36,7 @@ export interface ApiDependencies {
   readonly policyOf: (job: Pick<JobView, 'owner' | 'description'>) => JobPolicy
   /** Throws unless the job's named queue admits it. */
   readonly requireWithinQueue: (owner: string, description: JobDescription) => void
-  readonly trust: Pick<Host['trust'], 'expiryOf' | 'members'>
+  readonly trust: Pick<Host['trust'], 'expiryOf' | 'members' | 'handovers'>
   readonly sendsMail: boolean
   readonly misfitOf: ControllerPorts['misfitOf']
   /** Whether this node can access volumes. */

@@ -1,19 +1,31 @@
 import { asRoostError } from '../../../overlay/index.ts'
 import {
   elementReader,
+  hideEventFailure,
   parseElementId,
   publicEvent,
   submittedIdOf,
   type JobEvent,
   type JobId,
+  type JobView,
 } from '../../protocol/index.ts'
-import { bodyOf, eventStream, jsonLines, type EventsQuery, type SentQuery } from '../http/index.ts'
+import {
+  bodyOf,
+  eventStream,
+  failureAccess,
+  jsonLines,
+  forwardedInit,
+  type EventsQuery,
+  type SentQuery,
+} from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { jobOf } from './in-job.ts'
 import type { JobLocation, JobResolver } from './job-resolver.ts'
 import type { StaleJobs } from './stale-jobs.ts'
 
-type Dependencies = Pick<ApiDependencies, 'self' | 'agent' | 'growth' | 'remoteJobs'> & { readonly stale: StaleJobs }
+type Dependencies = Pick<ApiDependencies, 'self' | 'agent' | 'growth' | 'remoteJobs' | 'readers' | 'trust'> & {
+  readonly stale: StaleJobs
+}
 
 /** Streams a job's events from its controller, and keeps following them across a failover. */
 export class EventApi {
@@ -28,14 +40,16 @@ export class EventApi {
   /** Streams a job's events as NDJSON. An array element's events are extracted from the array's log and renumbered. */
   async events(prefix: string, query: EventsQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     const stored = query.follow ? undefined : await this.#dependencies.stale.find(prefix, call)
-    if (stored)
-      return jsonLines(() => this.#stored(('view' in stored ? stored.view : stored.job).id, query.from), call.signal)
+    if (stored) {
+      const job = 'view' in stored ? stored.view : stored.job
+      return jsonLines(() => this.#asSeenBy(call, job, this.#stored(job.id, query.from)), call.signal)
+    }
     const location = await this.#resolver.resolve(prefix, call)
     const element = parseElementId(location.id)?.element
     if (element === undefined) return jsonLines(await this.#events(location, query, call), call.signal)
     if (location.controller !== undefined) {
       const path = `/jobs/${location.id}/events?from=${query.from}&follow=${query.follow}`
-      return bodyOf(await this.#dependencies.remoteJobs.ask(location.id, path, { signal: call.signal }))
+      return bodyOf(await this.#dependencies.remoteJobs.ask(location.id, path, forwardedInit(call)))
     }
     await this.#dependencies.agent.find(location.id)
     const events = await this.#events({ id: submittedIdOf(location.id) }, { ...query, from: 1 }, call)
@@ -50,6 +64,16 @@ export class EventApi {
       : eventsOfElement(events, element, from)
   }
 
+  async *#asSeenBy(
+    call: ApiRequest,
+    job: Pick<JobView, 'id' | 'owner'>,
+    events: AsyncIterable<JobEvent>,
+  ): AsyncGenerator<JobEvent, void, void> {
+    const { trust, readers } = this.#dependencies
+    const maySee = failureAccess(trust, call)(job.owner) || readers.mayRead(job, call)
+    for await (const event of events) yield maySee ? event : hideEventFailure(event)
+  }
+
   async #events(
     { id, controller }: JobLocation,
     query: EventsQuery,
@@ -57,23 +81,24 @@ export class EventApi {
   ): Promise<(signal: AbortSignal) => AsyncGenerator<JobEvent, void, void>> {
     const { agent, growth, remoteJobs, self } = this.#dependencies
     if (controller !== undefined) {
-      if (!query.follow) return () => remoteJobs.log(id, query.from, call.signal)
+      if (!query.follow) return () => remoteJobs.log(id, query.from, call.signal, call)
       // Contact the controller before the response starts, so that a failure can still be returned as an error.
       await remoteJobs.events(id, query.from, call.signal)
-      return (signal) => remoteJobs.follow(id, controller, query.from, signal)
+      return (signal) => remoteJobs.follow(id, controller, query.from, signal, { caller: call.caller })
     }
+    const asSeenByCaller = this.#asSeenBy.bind(this, call)
     return async function* (signal) {
       let next = query.from
       try {
         const events = eventStream(id, (from) => agent.events(id, from), growth, { ...query, signal })
-        for await (const event of events) {
+        for await (const event of asSeenByCaller(await agent.find(id), events)) {
           next = event.number + 1
           yield publicEvent(event)
         }
       } catch (thrown) {
         // If another node has taken over the job, continue there.
         if (!query.follow || call.caller.via === 'peer' || asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
-        yield* remoteJobs.follow(id, self, next, signal)
+        yield* remoteJobs.follow(id, self, next, signal, { caller: call.caller })
       }
     }
   }

@@ -1,6 +1,7 @@
 import type { WholeGrid } from '../../../overlay/contract/index.ts'
 import { asRoostError, requireScope, RoostError } from '../../../overlay/index.ts'
 import {
+  hideFailure,
   JOB_ACTIONS,
   JOB_STATES,
   ownUnits,
@@ -18,6 +19,7 @@ import {
   bodyOf,
   boundedJson,
   decodeStatement,
+  failureAccess,
   filterJobs,
   forwardedInit,
   hasEndedOnes,
@@ -28,6 +30,7 @@ import {
   ownJob,
   publicJob,
   signerOf,
+  viewerHeaders,
   type Job,
   type JobList,
   type JobListQuery,
@@ -74,7 +77,8 @@ export class JobApi {
     this.#estimates = new StartEstimates(dependencies.agent)
   }
 
-  async list(asked: JobListQuery, { caller, markStale }: ApiRequest): Promise<JobList> {
+  async list(asked: JobListQuery, call: ApiRequest): Promise<JobList> {
+    const { caller, markStale } = call
     const query = await this.#withNodeId(asked)
     const { agent, controllers, archive, logGroups } = this.#dependencies
     await logGroups.waitForTakeover()
@@ -97,7 +101,7 @@ export class JobApi {
     })
     const isAsked = caller.via === 'peer'
     const nodes = isAsked ? [] : await controllers.everyNode(query.user)
-    const { answers, unreached } = await controllers.list(query, nodes)
+    const { answers, unreached } = await controllers.list(query, nodes, caller)
     const reported = answers.flatMap(({ node, list }) => {
       const owners = this.#dependencies.trust.members?.ownersOf?.(node) ?? []
       return list.jobs.map(({ reportedBy: _claimed, ...job }) =>
@@ -113,8 +117,9 @@ export class JobApi {
     if (stale) markStale()
     const jobs = [...current, ...(stale?.jobs ?? [])].toSorted((one, other) => other.submittedAtMs - one.submittedAtMs)
     const mayBeArchived = !query.prefix && hasEndedOnes(query) && archive.lastEndMs >= (query.sinceMs ?? 0)
+    const seesFailures = failureAccess(this.#dependencies.trust, call)
     return {
-      jobs: jobs.slice(0, limit),
+      jobs: jobs.slice(0, limit).map((job) => (seesFailures(job.owner) ? job : hideFailure(job))),
       ...coverage,
       ...(stale && { isStale: true, unreached: stale.unreached }),
       isWhole: jobs.length <= limit && !mayBeArchived && answers.every(({ list }) => list.isWhole),
@@ -175,6 +180,15 @@ export class JobApi {
   }
 
   async show(prefix: string, call: ApiRequest): Promise<Job> {
+    return this.#asSeenBy(call, await this.#find(prefix, call))
+  }
+
+  /** A job has its description only if its owner has signed the request. */
+  #asSeenBy(call: ApiRequest, job: Job): Job {
+    return job.description || failureAccess(this.#dependencies.trust, call)(job.owner) ? job : hideFailure(job)
+  }
+
+  async #find(prefix: string, call: ApiRequest): Promise<Job> {
     const { agent, readers, logGroups, stale } = this.#dependencies
     const visible = (view: JobView): Job => (readers.mayRead(view, call) ? ownJob(view) : publicJob(view))
     const stored = call.markStale && (await stale.find(prefix, call))
@@ -223,7 +237,7 @@ export class JobApi {
     if (location.controller === undefined && !agent.view(submittedIdOf(location.id))) {
       const past = await agent.find(location.id)
       if (!JOB_ACTIONS[action].isNoOpWhenArchived) throw new RoostError('CONFLICT', `job ${location.id} has ended`)
-      return publicJob(past)
+      return this.#asSeenBy(call, publicJob(past))
     }
     const signed = decodeStatement(statement)
     const isOwn = ({ owner }: Job | JobView): boolean => [owner, heirOf?.(owner)].includes(signerOf(signed))
@@ -235,7 +249,8 @@ export class JobApi {
     if (action === 'migrate') await this.#dependencies.controllers.everyNode()
     try {
       const view = await agent.perform(action, location.id, signed)
-      return { ...(isOwn(view) ? ownJob(view) : publicJob(view)), ...interruptionOf(view, this.#dependencies) }
+      const job = isOwn(view) ? ownJob(view) : publicJob(view)
+      return this.#asSeenBy(call, { ...job, ...interruptionOf(view, this.#dependencies) })
     } catch (thrown) {
       // Control can pass on at any time, for example to the worker when a job starts. `CANCELLED` leaves the outcome open.
       const { code } = asRoostError(thrown)
@@ -245,12 +260,12 @@ export class JobApi {
     }
   }
 
-  async #forward(action: JobAction, id: JobId, statement: Uint8Array, { signal }: ApiRequest): Promise<Job> {
+  async #forward(action: JobAction, id: JobId, statement: Uint8Array, { caller, signal }: ApiRequest): Promise<Job> {
     const { remoteJobs, check } = this.#dependencies
     try {
       const response = await remoteJobs.ask(id, `/jobs/${id}/${action}`, {
         method: 'POST',
-        headers: { 'content-type': 'application/cbor' },
+        headers: { 'content-type': 'application/cbor', ...viewerHeaders(caller) },
         body: statement as Uint8Array<ArrayBuffer>,
         signal,
       })

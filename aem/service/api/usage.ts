@@ -9,9 +9,9 @@ import {
   type GridNames,
   type RecordFormat,
 } from '../../accounting/index.ts'
-import { isAuthenticRecord, expandRecord, signRecord, type UsageRecord } from '../../protocol/index.ts'
+import { hideExitReason, isAuthenticRecord, expandRecord, signRecord, type UsageRecord } from '../../protocol/index.ts'
 import type { UsageLedger } from '../../store/index.ts'
-import { boundedLines, type UsageQuery, type UsageSums, type UsageTotalsQuery } from '../http/index.ts'
+import { failureAccess, boundedLines, type UsageQuery, type UsageSums, type UsageTotalsQuery } from '../http/index.ts'
 import { unreachedNode, type ControllerClient, type Coverage } from '../peers/index.ts'
 import type { ApiRequest } from './context.ts'
 
@@ -68,7 +68,10 @@ export class UsageAccounts {
     const form = format === 'json' ? jsonForm : 'expanded'
     const { records, unreached } = await this.#ask(query, call, form, { probesFirst: true })
     const written = pipe(
-      records,
+      // A peer needs the signed form.
+      call.caller.via === 'peer'
+        ? records
+        : withoutFailures(records, failureAccess(this.#dependencies.host.trust, call)),
       (source) => requireComplete(source, unreached),
       (source) => writtenAs(source, RECORD_FORMATS[format], namesIn(this.#dependencies.host)),
     )
@@ -154,6 +157,15 @@ export class UsageAccounts {
         unreached.push(unreachedNode(node, thrown))
       }
   }
+}
+
+/** Hides the reasons that the records of releases before 0.5 can hold. */
+async function* withoutFailures(
+  records: AsyncIterable<UsageRecord>,
+  seesFailures: (owner: string) => boolean,
+): AsyncGenerator<UsageRecord, void, void> {
+  for await (const record of records)
+    yield seesFailures(record.owner) ? record : { ...record, exit: hideExitReason(record.exit) }
 }
 
 /**

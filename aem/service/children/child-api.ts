@@ -237,9 +237,9 @@ export class ChildApi {
     )
   }
 
-  /** With `asPeer`, the route answers as it would another replica of the log. */
+  /** With `asPeer`, the route answers as it would another replica of the log, which asks for the job's owner. */
   async #dispatch(
-    { method, url, request }: Call,
+    { method, url, request, parent }: Call,
     { asPeer, body, statement }: { asPeer?: true; body?: Uint8Array; statement?: NonNullable<Plain> | undefined } = {},
   ): Promise<Response> {
     const { dispatch, self } = this.#dependencies
@@ -249,7 +249,7 @@ export class ChildApi {
       method === 'GET' ? null : ((body as Uint8Array<ArrayBuffer> | undefined) ?? (await request.arrayBuffer()))
     return dispatch(
       new Request(url, { method, headers, body: content, signal: request.signal }),
-      asPeer ? { via: 'peer', peer: self } : { via: 'process' },
+      asPeer ? { via: 'peer', peer: self, member: { id: parent.view.owner, name: '' } } : { via: 'process' },
     )
   }
 

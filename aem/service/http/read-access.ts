@@ -21,10 +21,10 @@ import {
 import type { Job } from './schemas/index.ts'
 import { STATEMENT_HEADER } from './statement-header.ts'
 import { decodeStatement } from './statement.ts'
+import { viewerHeaders, type Viewing } from './viewer.ts'
 
 /** The caller of a request, and the signed read request that came with it, if any. */
-export interface Reading {
-  readonly caller: Caller
+export interface Reading extends Viewing {
   readonly statement?: string | undefined
   /**
    * Accepts the signed request through any node. Set for follow-up requests that a controller makes on the owner's
@@ -42,8 +42,8 @@ export function arrivedVia(via: PeerId, caller: Caller, self: PeerId): boolean {
 }
 
 /**
- * Controls read access to jobs. Any member can see a job's owner, state, reason, nodes and events. Only the owner can
- * see its description, input file names and output. Finer-grained policies belong here too.
+ * Controls read access to jobs. Any member can see a job's owner, state, nodes and events. Only the owner can see
+ * its description, input file names and output. See `failureAccess` for why it failed.
  */
 export class ReadAccess {
   readonly #check: CheckStatement
@@ -79,8 +79,11 @@ export class ReadAccess {
 }
 
 /** Returns the fetch options for forwarding a request, including its signature header. */
-export function forwardedInit({ statement, signal }: Reading & { readonly signal: AbortSignal }): RequestInit {
-  return { signal, ...(statement !== undefined && { headers: { [STATEMENT_HEADER]: statement } }) }
+export function forwardedInit({ caller, statement, signal }: Reading & { readonly signal: AbortSignal }): RequestInit {
+  return {
+    signal,
+    headers: { ...viewerHeaders(caller), ...(statement !== undefined && { [STATEMENT_HEADER]: statement }) },
+  }
 }
 
 /** Returns a deep copy of a job as its owner may see it. */

@@ -43,7 +43,7 @@ export function connectPeers({ host, agent, files, ledger }: Basis & Stores): Pe
   const permits = new CopyPermits({ agent, env, check: checkWith(host), runtime: host.runtime })
   host.directory.verifyCopiesWith?.((claim) => permits.verifyCopy(claim))
   files?.renewGrantsWith?.(permits)
-  const remoteJobs = new RemoteJobs({ agent, controllers, env, hints: host.events })
+  const remoteJobs = new RemoteJobs({ agent, controllers, env, hints: host.events, trust })
   const placement = host.policy.placement && withOwnerOnlyNodes(host.policy.placement)
   const earlySearch = new EarlySearch(host.nodes, host.runtime)
   const common: CommonPorts = {

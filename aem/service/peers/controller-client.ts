@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Host, AskLimits } from '../../../overlay/contract/index.ts'
+import type { Caller, Host, AskLimits } from '../../../overlay/contract/index.ts'
 import { BoundedMap, errorFromRecord, isGone, RoostError, type PeerId } from '../../../overlay/index.ts'
 import {
   askInStages,
@@ -20,6 +20,9 @@ import {
   boundedLines,
   type JobList,
   type JobListQuery,
+  forwardedInit,
+  viewerHeaders,
+  type Reading,
 } from '../http/index.ts'
 
 /** Size of the cache of remote jobs' controllers. The oldest entry is evicted first. */
@@ -188,11 +191,11 @@ export class ControllerClient {
     nodes: readonly PeerId[],
     path: string,
     read: (response: Response, node: PeerId) => Promise<Value>,
-    limits: AskLimits,
+    { headers = {}, ...limits }: AskLimits & { readonly headers?: Record<string, string> },
   ): Promise<{ values: Value[]; unreached: UnreachedNode[] }> {
     const { answers, unreached } = await this.#host.grid.ask(
       nodes.map((id) => ({ id })),
-      async ({ id }, signal) => read(await this.ask(id, path, { signal }), id),
+      async ({ id }, signal) => read(await this.ask(id, path, { signal, headers }), id),
       limits,
     )
     return {
@@ -202,7 +205,7 @@ export class ControllerClient {
   }
 
   /** Fetches job lists, by default from every node, and reports the nodes that returned none. */
-  async list(query: Partial<JobListQuery>, nodes?: readonly PeerId[]): Promise<JobLists> {
+  async list(query: Partial<JobListQuery>, nodes?: readonly PeerId[], caller?: Caller): Promise<JobLists> {
     const parameters = new URLSearchParams()
     for (const [name, value] of Object.entries(query)) if (value !== undefined) parameters.set(name, String(value))
     const isLong = query.details === true || (query.limit ?? 0) > JOBS_LISTED_DEFAULT
@@ -211,7 +214,7 @@ export class ControllerClient {
       nodes ?? (await this.everyNode(query.user)),
       `/jobs?${parameters}`,
       async (response, node) => ({ node, list: jobListSchema.parse(await boundedJson(response, bytesMax)) }),
-      { timeoutMs: isLong ? LONG_LIST_TIMEOUT_MS : ASK_TIMEOUT_MS },
+      { timeoutMs: isLong ? LONG_LIST_TIMEOUT_MS : ASK_TIMEOUT_MS, headers: viewerHeaders(caller) },
     )
     return { answers: values, unreached }
   }
@@ -233,12 +236,19 @@ export class ControllerClient {
   async events(
     controller: PeerId,
     id: JobId,
-    { from, signal }: { readonly from: number; readonly signal: AbortSignal },
+    {
+      from,
+      signal,
+      reading,
+    }: { readonly from: number; readonly signal: AbortSignal; readonly reading?: Reading | undefined },
   ): Promise<EventPage> {
     const late = AbortSignal.timeout(LOG_TIMEOUT_MS)
     try {
       const path = `/jobs/${id}/events?from=${from}`
-      const response = await this.ask(controller, path, { signal: AbortSignal.any([signal, late]) })
+      const response = await this.ask(controller, path, {
+        ...(reading && forwardedInit({ ...reading, signal })),
+        signal: AbortSignal.any([signal, late]),
+      })
       const events: JobEvent[] = []
       let bytes = 0
       for await (const line of boundedLines(response, EVENT_CHARS_MAX)) {

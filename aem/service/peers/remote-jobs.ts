@@ -2,6 +2,8 @@ import type { Host } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
 import {
   EVENTS_COUNT_MAX,
+  hideEventFailure,
+  hideFailure,
   publicEvent,
   statesOfGroups,
   submittedIdOf,
@@ -12,7 +14,16 @@ import {
   type JobProgress,
   type ReservationView,
 } from '../../protocol/index.ts'
-import { boundedJson, JOB_BYTES_MAX, jobSchema, publicJob, type Job, type JobSummary } from '../http/index.ts'
+import {
+  boundedJson,
+  JOB_BYTES_MAX,
+  jobSchema,
+  publicJob,
+  seesFailures,
+  type Job,
+  type JobSummary,
+  type Reading,
+} from '../http/index.ts'
 import type { ControllerClient, EventPage } from './controller-client.ts'
 import { remoteEvents, type RemoteEventsDependencies } from './remote-events.ts'
 
@@ -34,9 +45,13 @@ export interface RemoteJobsDependencies {
   readonly controllers: ControllerClient
   readonly env: RemoteEventsDependencies['env']
   readonly hints: Host['events']
+  readonly trust: Host['trust']
 }
 
-/** Accesses jobs at their current controller. To callers, a failover appears only as a delay. */
+/**
+ * Accesses jobs at their current controller. To callers, a failover appears only as a delay. Events tell why a
+ * job failed only if `reading` may know.
+ */
 export class RemoteJobs {
   readonly #dependencies: RemoteJobsDependencies
 
@@ -49,23 +64,25 @@ export class RemoteJobs {
   }
 
   /** Reads a page of a job's events, locally if this node has become its controller in the meantime. */
-  async events(id: JobId, from: number, signal: AbortSignal): Promise<readonly JobEvent[]> {
-    return (await this.#page(id, from, signal)).events
+  async events(id: JobId, from: number, signal: AbortSignal, reading?: Reading): Promise<readonly JobEvent[]> {
+    return (await this.#page(id, from, signal, reading)).events
   }
 
-  async #page(id: JobId, from: number, signal: AbortSignal): Promise<EventPage> {
-    const { agent, controllers } = this.#dependencies
+  async #page(id: JobId, from: number, signal: AbortSignal, reading: Reading | undefined): Promise<EventPage> {
+    const { agent, controllers, trust } = this.#dependencies
     if (await agent.answersFor(id)) {
-      const events = (await agent.events(id, from)).map(publicEvent)
+      const maySee = seesFailures(trust, reading?.caller.member?.id, (await agent.find(id)).owner)
+      const logged = (await agent.events(id, from)).map(publicEvent)
+      const events = maySee ? logged : logged.map(hideEventFailure)
       return { events, isFull: events.length >= EVENTS_COUNT_MAX }
     }
-    return this.#atController(id, (controller) => controllers.events(controller, id, { from, signal }))
+    return this.#atController(id, (controller) => controllers.events(controller, id, { from, signal, reading }))
   }
 
   /** Yields the events that a job's log has so far. */
-  async *log(id: JobId, from: number, signal: AbortSignal): AsyncGenerator<JobEvent, void, void> {
+  async *log(id: JobId, from: number, signal: AbortSignal, reading?: Reading): AsyncGenerator<JobEvent, void, void> {
     for (let next = from; ;) {
-      const { events, isFull } = await this.#page(id, next, signal)
+      const { events, isFull } = await this.#page(id, next, signal, reading)
       yield* events
       const last = events.at(-1)
       // Do not wait for an empty page: a busy array adds events faster than a round trip.
@@ -75,9 +92,16 @@ export class RemoteJobs {
   }
 
   /** Follows a job's events until it ends. `controller` is its last known controller. */
-  follow(id: JobId, controller: PeerId, from: number, signal: AbortSignal): AsyncGenerator<JobEvent, void, void> {
+  follow(
+    id: JobId,
+    controller: PeerId,
+    from: number,
+    signal: AbortSignal,
+    reading?: Reading,
+  ): AsyncGenerator<JobEvent, void, void> {
     const { env, hints, controllers } = this.#dependencies
-    const read = (number: number, within: AbortSignal): Promise<readonly JobEvent[]> => this.events(id, number, within)
+    const read = (number: number, within: AbortSignal): Promise<readonly JobEvent[]> =>
+      this.events(id, number, within, reading)
     const controllerNow = (): PeerId => controllers.known(id) ?? controller
     return remoteEvents(id, { env, events: hints, controller: controllerNow, read }, { from, signal })
   }
@@ -95,7 +119,7 @@ export class RemoteJobs {
   /** Returns the public view of a local or remote job. */
   async look(id: JobId): Promise<Job> {
     const { agent } = this.#dependencies
-    if (await agent.answersFor(submittedIdOf(id))) return publicJob(await agent.find(id))
+    if (await agent.answersFor(submittedIdOf(id))) return hideFailure(publicJob(await agent.find(id)))
     const response = await this.ask(id, `/jobs/${id}`, { signal: AbortSignal.timeout(ASK_TIMEOUT_MS) })
     return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
   }

@@ -18,7 +18,7 @@ import type {
   Prospects,
 } from '../api/index.ts'
 import type { FolderService } from '../folders/index.ts'
-import { pushed, STATEMENT_HEADER } from '../http/index.ts'
+import { pushed, STATEMENT_HEADER, VIEWER_HEADER } from '../http/index.ts'
 import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
 import type { BackEnd, GpuMonitor, JobTrials } from '../../execution/index.ts'
 import type { ChildApi } from '../children/index.ts'
@@ -65,6 +65,7 @@ export const requestOf = (context: RouteContext): ApiRequest => ({
   caller: context.env.caller,
   signal: context.req.raw.signal,
   statement: context.req.header(STATEMENT_HEADER),
+  viewer: context.req.header(VIEWER_HEADER),
   markStale:
     context.req.method === 'GET' && context.env.caller.via !== 'peer' && context.req.query('stale') === 'true'
       ? () => context.header('roost-stale', 'true')

@@ -41,7 +41,8 @@ export function openLocalTables(host: Host, history: LocalHistory, path: string)
     const table = builtIn.find((one) => one.name === name) ?? published.table(name, readerOf(from, member))
     if (from !== host.self && (host.isClient || table?.isGridWide))
       throw new RoostError('DENIED', `it does not serve ${name} to other nodes`)
-    return table
+    const isProven = member !== undefined && (from === host.self || host.trust.members?.usesNode?.(member, from))
+    return table && isProven ? { ...table, rows: (read) => table.rows({ ...read, reader: member }) } : table
   })
   return { builtIn: [...builtIn, CATALOG], published, server }
 }

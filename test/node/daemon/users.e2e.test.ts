@@ -12,6 +12,7 @@ import type { CallEnv, Plain } from '../../../overlay/index.ts'
 import { DaemonClient } from '../../support/daemon.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { encoded, signedBy, submissionForm } from '../../support/statements.ts'
+import { serveFile } from '../../support/web-server.ts'
 import { MemoryLog } from '../net/grid.ts'
 
 /** Tests what members, non-members and other nodes can make real daemons do on a user's behalf. */
@@ -188,6 +189,41 @@ describe('an admin', () => {
     }
   })
 })
+
+test('only its owner and admins see why a job failed', async () => {
+  const { url } = await serveFile((_, response) => response.writeHead(404).end())
+  const submitAt = async (machine: Machine, name: string): Promise<string> => {
+    const job = { run: 'true', hold: true, where: `Name == "${name}"`, stage: { from: { data: `${url}-s3cret` } } }
+    return (await machine.ask('/v1/jobs', { job })).id
+  }
+  const viewsOf = (machine: Machine, id: string): Promise<string[]> =>
+    Promise.all(
+      [
+        ['show', id],
+        ['ps', '--all'],
+        ['job', 'events', id],
+        ['sql', `SELECT reason FROM jobs WHERE id = '${id}'`],
+      ].map(async (words) => {
+        if (words[0] !== 'ps') return (await machine.run('--json', ...words)).stdout
+        return JSON.stringify((await machine.json(...words)).jobs.filter((job: any) => job.id === id))
+      }),
+    )
+  for (const [owner, node, other, isShown] of [
+    [first, 'n1', second, false],
+    [second, 'n2', first, true],
+  ] as const) {
+    const id = await submitAt(owner, node)
+    const following = other.run('--json', 'job', 'events', '--follow', id)
+    await owner.json('release', id)
+    expect((await owner.run('wait', id)).stdout).toContain('s3cret')
+    for (const text of await viewsOf(owner, id)) expect(text).toContain('s3cret')
+    for (const text of [(await following).stdout, ...(await viewsOf(other, id))]) {
+      expect(text).toContain(isShown ? 's3cret' : 'only its owner and admins see why')
+      expect(text.includes('s3cret')).toBe(isShown)
+    }
+  }
+  expect((await second.run('usage', '--records', 'json')).stdout).not.toContain('s3cret')
+}, 180_000)
 
 describe('an invitation', () => {
   test('requires a fresh signature from a member', async () => {
