@@ -7,7 +7,7 @@ import { isJdl, parseJdlJobs } from './jdl/index.ts'
 import { JOB_TEXT_BYTES_MAX, jobTextTooLong, type JobText, type ReadIncluded, type ReadOptions } from './job-text.ts'
 import { isXml, parseJsdl } from './jsdl/index.ts'
 import { parseNative } from './native.ts'
-import { withArguments, withOverrides } from './overrides.ts'
+import { withArguments, withOptionalOutputs, withOverrides } from './overrides.ts'
 import { hasDialectDirectives, isScript, parseScript, SCRIPT_BYTES_MAX } from './script/index.ts'
 
 /** Parses a file with exactly one job. Throws `JOB_MALFORMED` if it has several. */
@@ -66,7 +66,8 @@ function parseByFormat(
       `${flag.replace(/=[^]*/, '')} applies only to scripts, and ${file} does not start with \`#!\``,
       { hint: 'see `roost help submit` for the options of other job files' },
     )
-  if (isJdl(text)) return parseJdlJobs(text, file, include, options)
-  if (isXml(text)) return parseJsdl(text, file, options)
-  return parseNative(text, file, options).map(withWarnings)
+  if (!isJdl(text) && !isXml(text)) return parseNative(text, file, options).map(withWarnings)
+  const jobs = isJdl(text) ? parseJdlJobs(text, file, include, options) : parseJsdl(text, file, options)
+  // A conversion has no submit directory. It keeps the plain names, which every format can express.
+  return options.directory === undefined ? jobs : jobs.map(withOptionalOutputs)
 }

@@ -18,6 +18,15 @@ export function withOverrides(job: JobText, overrides: JobFields = {}): JobText 
   return { ...job, raw, description: readDescription(raw) }
 }
 
+/** Lets a job leave out any of its outputs, as JDL and JSDL do for the files that have no destination of their own. */
+export function withOptionalOutputs(job: JobText): JobText {
+  const out = job.description.stage.out.map((pattern) => (/[{},]/.test(pattern) ? pattern : `{${pattern},}`))
+  if (out.length === 0) return job
+  const fields = job.raw as JobFields
+  const raw = { ...fields, stage: { ...(fields['stage'] as JobFields), out } }
+  return { ...job, raw, description: readDescription(raw) }
+}
+
 /**
  * Passes command-line arguments to a job. They are appended to its command, or become the positional parameters of
  * shell code that uses them. Throws `JOB_MALFORMED` if they would be lost.

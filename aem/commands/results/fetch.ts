@@ -1,8 +1,9 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { barText, ProgressLine } from '../../../lib/terminal/index.ts'
-import { diskError, missingOutputs } from '../../data/disk/index.ts'
+import { diskError } from '../../data/disk/index.ts'
 import { ignoredIn } from '../../data/folders/scan/index.ts'
 import { earlierJobFor, parseElementId, submittedIdOf } from '../../protocol/index.ts'
 import {
@@ -82,7 +83,8 @@ export async function bringBack(
     return { isComplete: true, report: report.toJSON() }
   } catch (thrown) {
     const { code, message, hint } = asRoostError(thrown)
-    const advice = code === 'CONFLICT' ? hint : `try again with \`roost get ${shortId(id)}\``
+    const advice =
+      code === 'CONFLICT' || code === 'RECORD_NOT_FOUND' ? hint : `try again with \`roost get ${shortId(id)}\``
     context.output.progress(`${message}; ${advice}`, 'warning')
     return { isComplete: false, report: report.toJSON() }
   }
@@ -174,9 +176,14 @@ export async function fetchResults(
   report.addListing(plan, listing)
   report.addDownload(plan, downloaded, { to, force })
   report.addLeftBehind(plan, listing, merging)
-  const found = listing.entries.map(({ entry }) => entry)
-  for (const name of listing.failures.length === 0 ? missingOutputs(selection?.outputs ?? [], found) : [])
-    context.output.progress(`output file ${JSON.stringify(name)} was not found`, 'warning')
+  if (listing.failures.length > 0) return
+  const isWholeJob = !parseElementId(plan.id) && runsCompletedBy(context, submittedIdOf(plan.id)).length === 0
+  if (selection?.outputs) report.addMissing(plan, selection.outputs, listing, isWholeJob)
+  else if (plan.folder && isFinal && plan.hasOutputs && isWholeJob) {
+    // A folder's results leave out the files that it has already.
+    const absent = plan.outputs!.filter((name) => !/[*?[{\\]/.test(name) && !existsSync(join(to, name)))
+    report.addMissing(plan, absent, listing, isWholeJob)
+  }
 }
 
 async function markEdits({ stateDir, output }: CommandContext, to: string): Promise<void> {

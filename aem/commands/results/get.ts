@@ -109,7 +109,8 @@ function selectUnits(plan: ResultPlan, { unit, attempt }: GetOptions): ResultPla
         hint: 'see what it is waiting for with `roost show JOB`',
       })
   }
-  return { ...plan, units, unitsCount: unit === undefined ? unitsCount : 1 }
+  const hasOutputs = plan.hasOutputs && unit === undefined && attempt === undefined
+  return { ...plan, units, hasOutputs, unitsCount: unit === undefined ? unitsCount : 1 }
 }
 
 function selectionOf({ folder, outputs }: ResultPlan, names: readonly string[], options: GetOptions): Selection {

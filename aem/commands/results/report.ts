@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path'
 import { RoostError, type Plain } from '../../../overlay/index.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
+import { missingOutputs, missingOutputsText } from '../../data/disk/index.ts'
 import {
   cachesIn,
   unitLabel,
@@ -54,6 +55,24 @@ export class FetchReport {
     const message = `no unit has an output file ${unmatched.map((name) => JSON.stringify(name)).join(' or ')}`
     const hint = `see what the job wrote with \`roost get ${shortId(plan.id)} --list\``
     this.fail(new RoostError('RECORD_NOT_FOUND', message, { hint }))
+  }
+
+  /** Reports the declared outputs that are not in the listing. It is an error only if the job has succeeded. */
+  addMissing(plan: ResultPlan, outputs: readonly string[], { entries }: Listing, isWholeJob: boolean): void {
+    const report = (missing: readonly string[], whose = ''): void => {
+      if (missing.length === 0) return
+      const message = whose + missingOutputsText(missing)
+      const hint = `see what the job wrote with \`roost get ${shortId(plan.id)} --list\`; write an optional output as {NAME,}`
+      if (plan.hasOutputs && !this.#error) this.fail(new RoostError('RECORD_NOT_FOUND', message, { hint }))
+      else this.#warn(message)
+    }
+    const names = entries.map(({ entry }) => entry.name)
+    report(missingOutputs(outputs, names, isWholeJob))
+    if (names.length === 0 || plan.folder || !plan.hasOutputs) return
+    const productive = new Set(entries.map(({ unit }) => unit.element))
+    for (const unit of plan.units)
+      if (unit.index === 0 && !productive.has(unit.element))
+        report(missingOutputs(outputs, [], false), `${unitLabel(unit)}: `)
   }
 
   addDownload(

@@ -1,5 +1,6 @@
 import { globSync } from 'node:fs'
 import { RoostError } from '../../../overlay/index.ts'
+import { isWithin } from './names.ts'
 
 /** Returns the paths that match a pattern. Throws `NODE_TOO_OLD` in a program that uses the client on Node.js 20. */
 export function matchPaths(pattern: string, cwd: string = process.cwd()): string[] {
@@ -9,8 +10,18 @@ export function matchPaths(pattern: string, cwd: string = process.cwd()): string
   })
 }
 
-/** Returns the plain names in `stage.out` that were not found. Patterns with wildcards may match nothing. */
-export function missingOutputs(patterns: readonly string[], found: readonly { readonly name: string }[]): string[] {
-  const names = new Set(found.map(({ name }) => name))
-  return patterns.filter((name) => !/[*?[{\\]/.test(name) && !names.has(name))
+/**
+ * Returns the patterns of `stage.out` that must match and do not: all of them if nothing was found, or else the plain
+ * names. `isWholeJob` is false if other units may have written those. `{NAME,}` is optional.
+ */
+export function missingOutputs(patterns: readonly string[], found: readonly string[], isWholeJob: boolean): string[] {
+  const required = patterns.filter((pattern) => !pattern.endsWith(',}'))
+  if (found.length === 0) return required
+  const isMissing = (path: string): boolean => !/[*?[{\\]/.test(path) && !found.some((name) => isWithin(name, path))
+  return isWholeJob ? required.filter(isMissing) : []
+}
+
+/** Describes the result of `missingOutputs`. */
+export function missingOutputsText(missing: readonly string[]): string {
+  return `output file ${missing.map((name) => JSON.stringify(name)).join(' or ')} was not found`
 }

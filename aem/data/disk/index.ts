@@ -1,5 +1,5 @@
 export { diskError } from './disk-error.ts'
 export { isSafeName, isWithin, NAME_CHARS_MAX, resolveWithin } from './names.ts'
-export { matchPaths, missingOutputs } from './glob.ts'
+export { matchPaths, missingOutputs, missingOutputsText } from './glob.ts'
 export { leadsIntoVolume } from './volume-paths.ts'
 export { DATABASE_SUFFIXES, mainFileOf } from './database-files.ts'

@@ -1,6 +1,6 @@
 import { constants } from 'node:fs'
-import { access, lstat, open, readlink, stat, type FileHandle } from 'node:fs/promises'
-import { join } from 'node:path'
+import { access, lstat, open, readlink, realpath, stat, type FileHandle } from 'node:fs/promises'
+import { join, relative } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../../data/disk/index.ts'
 import { resolveOutput } from './resolve-output.ts'
@@ -24,7 +24,7 @@ const SKIPPED_COUNT_MAX = 100
 interface SkippedOutput {
   readonly name: string
   readonly reason: string
-  /** True if requested data is left behind; false if the entry is just not a regular file in the sandbox. */
+  /** True if the entry was named or its data is left behind; false if it is just not a regular file in the sandbox. */
   readonly isError: boolean
 }
 
@@ -46,7 +46,8 @@ export async function listOutputs(
   const files: OutputFile[] = []
   const skipped: SkippedOutput[] = []
   for await (const { name, problem } of Patterns.of(patterns).within(sandbox)) {
-    const found = problem === undefined ? await inspect(sandbox, name) : { name, reason: problem, isError: true }
+    const found =
+      problem === undefined ? await inspect(sandbox, name, patterns) : { name, reason: problem, isError: true }
     if ('bytes' in found) files.push(found)
     else if (found.isError) skipped.unshift(found)
     else skipped.push(found)
@@ -60,13 +61,21 @@ export async function listOutputs(
   }
 }
 
-async function inspect(sandbox: string, name: string): Promise<OutputFile | SkippedOutput> {
-  const skip = (reason: string): SkippedOutput => ({ name, reason, isError: false })
+async function inspect(
+  sandbox: string,
+  name: string,
+  patterns: readonly string[],
+): Promise<OutputFile | SkippedOutput> {
+  const skip = (reason: string, isError = patterns.includes(name)): SkippedOutput => ({ name, reason, isError })
   try {
     const file = await resolveOutput(sandbox, name)
     const found = await (file === undefined ? lstat(join(sandbox, name)) : stat(file))
     if (file === undefined) return skip('the link does not point to a file in the sandbox')
-    if (found.isDirectory()) return skip('it is a directory; end the pattern with /** to include its files')
+    if (found.isDirectory()) {
+      const target = relative(await realpath(sandbox), file)
+      if (target === name || patterns.includes(name)) return skip('it is an empty directory', false)
+      return skip(`it is a link to the directory ${target}`, !Patterns.of(patterns).matches(target))
+    }
     if (!found.isFile()) return skip('it is not a regular file')
     await access(file, constants.R_OK)
     return { name, bytes: found.size }

@@ -19,6 +19,10 @@ const UNKNOWN = /\{[^{}]*\{|\{-?\w+\.\.-?\w+\}|\[\[:|[?*+@!]\(/
 const BRACES = /\{([^{},]*,[^{}]*)\}/g
 /** Maximum number of components in a path. */
 const DEPTH_MAX = 64
+/** Ends a pattern, so that a directory stands for its contents. It works like `**`, but matches hidden names too. */
+const CONTENTS = '/'
+/** What a directory does not stand for. A file such as .git/config could make git run commands on the owner's machine. */
+const NOT_CONTENTS = /^(?:\.{0,2}|\.git)$/i
 
 interface Match {
   readonly name: string
@@ -45,7 +49,8 @@ export class Patterns {
       .flatMap((pattern) => [pattern, ...alternativesOf(pattern)])
       .filter(isSafeName)
       .map((one) => one.split('/').filter((part, at, parts) => part !== '**' || parts[at - 1] !== '**'))
-    return new Patterns(parted.filter((parts) => parts.length <= DEPTH_MAX))
+      .filter((parts) => parts.length <= DEPTH_MAX)
+    return new Patterns(parted.map((parts) => (parts.at(-1) === '**' ? parts : [...parts, CONTENTS])))
   }
 
   matches(name: string): boolean {
@@ -53,8 +58,8 @@ export class Patterns {
   }
 
   /**
-   * Yields the matching entries of any type below `root`, and the directories that could not be searched. Never follows
-   * a link out of `root`; `**` follows no links at all.
+   * Yields the matching entries of any type below `root`, and the directories that could not be searched. A directory
+   * that a pattern names is yielded only if it is empty. Never follows a link out of `root`; `**` follows no links.
    */
   async *within(root: string, directory: readonly string[] = []): AsyncGenerator<Match> {
     const path = directory.length === 0 ? root : await resolveOutput(root, directory.join('/'))
@@ -80,8 +85,13 @@ export class Patterns {
       else if (name.length > NAME_CHARS_MAX) yield { name, problem: `the path exceeds ${NAME_CHARS_MAX} characters` }
       else if (parts.length > DEPTH_MAX) yield { name, problem: `the path is more than ${DEPTH_MAX} levels deep` }
       else {
-        if (left.#isMet && !(descends && entry.isDirectory())) yield { name }
-        if (descends) yield* below.within(root, parts)
+        let isEmpty = true
+        for await (const match of descends ? below.within(root, parts) : []) {
+          isEmpty = false
+          yield match
+        }
+        const isNamed = left.#hasContents && !this.#hasContents
+        if (isEmpty && left.#isMet && (isNamed || !entry.isDirectory())) yield { name }
       }
     }
   }
@@ -90,10 +100,15 @@ export class Patterns {
     return this.#rests.some(({ length }) => length === 0)
   }
 
+  get #hasContents(): boolean {
+    return this.#rests.some(([first]) => first === CONTENTS)
+  }
+
   #after(part: string, { isLink = false } = {}): Patterns {
     const rests = this.#rests.flatMap((rest) => {
       const [first] = rest
       if (first === '**') return isLink || part.startsWith('.') ? [] : [rest]
+      if (first === CONTENTS) return isLink || NOT_CONTENTS.test(part) ? [] : [rest]
       return first === part || (first && isGlob(first) && matchesGlob(part, first)) ? [rest.slice(1)] : []
     })
     return new Patterns(rests)
@@ -115,7 +130,7 @@ export function patternsFault(patterns: readonly string[]): string | undefined {
 
 /** Adds the states in which a leading `**` matches no component. */
 function withSkipped(rest: readonly string[]): (readonly string[])[] {
-  return rest[0] === '**' ? [rest, ...withSkipped(rest.slice(1))] : [rest]
+  return rest[0] === '**' || rest[0] === CONTENTS ? [rest, ...withSkipped(rest.slice(1))] : [rest]
 }
 
 function alternativesOf(pattern: string): string[] {

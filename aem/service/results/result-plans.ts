@@ -80,6 +80,8 @@ export class ResultPlans {
       units: units.filter(({ index }) => index === 0 || !runsOnce),
       unitsCount: runsOnce ? 1 : job.units.length || (description?.nodes ?? 1),
       ...(description && { outputs: out, after: results }),
+      // The outputs of a batch script include its logs, which it may have moved.
+      ...(job.state === 'done' && out.length > 0 && !(here && runsOnce) && { hasOutputs: true }),
       ...(here && {
         folder: { isShared: Boolean(shared ?? mounted), directory, isLocal: await this.#isLocal(id, directory) },
       }),

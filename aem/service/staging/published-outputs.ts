@@ -1,7 +1,7 @@
 import { appendFile } from 'node:fs/promises'
 import type { PublishedFile } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { missingOutputs } from '../../data/disk/index.ts'
+import { missingOutputs, missingOutputsText } from '../../data/disk/index.ts'
 import {
   transferLimitsOf,
   openVolumeFor,
@@ -32,7 +32,7 @@ export class PublishedOutputs implements Publisher {
   }
 
   async publish(order: UnitOrder): Promise<void> {
-    const { unitId, outputs, publishTo, uploads = [] } = order
+    const { unitId, publishTo, uploads = [] } = order
     const place = volumePathOf(publishTo ?? '')
     const { jobId, attempt, index } = parseUnitId(unitId)!
     const directory = this.#launcher.directoryOf(unitId)
@@ -40,13 +40,13 @@ export class PublishedOutputs implements Publisher {
     this.#underWay.set(unitId, stopped)
     try {
       const { signal } = stopped
-      const files = filesIn(directory.work, outputs, directory.stream('stderr'))
+      const files = filesIn(directory.work, order, directory.stream('stderr'))
       const all = [...uploads]
       if (place) {
         const volume = openVolumeFor(order, place.volume, this.#dependencies.files)
         await volume.publish({ directory: place.path, by: `${jobId}.${index}`, turn: attempt, files, signal })
       } else if (publishTo !== undefined)
-        for (const { name } of await listChecked(directory.work, outputs, directory.stream('stderr')))
+        for (const { name } of await listChecked(directory.work, order, directory.stream('stderr')))
           all.push({ name, url: urlBelow(publishTo, name) })
       const limits = transferLimitsOf(directory.readConfinement())
       await new Uploader({ ...this.#dependencies, limits }, order, signal).sendAll(directory.work, all)
@@ -60,10 +60,10 @@ export class PublishedOutputs implements Publisher {
   }
 }
 
-/** Lists a unit's outputs. Throws if data would be left behind, and writes lesser problems to its stderr. */
+/** Lists a unit's outputs. Throws if one is missing or would be left behind, and writes lesser problems to its stderr. */
 async function listChecked(
   sandbox: string,
-  patterns: readonly string[],
+  { outputs: patterns, array, count, index, tasks }: UnitOrder,
   stderr: string,
 ): Promise<readonly { readonly name: string }[]> {
   const { files, isWhole: isComplete, skipped = [] } = await listOutputs(sandbox, patterns)
@@ -77,18 +77,16 @@ async function listChecked(
     if (isError) throw new RoostError('UNIT_FAILED', message)
     await appendFile(stderr, `roost: ${message}\n`)
   }
-  for (const name of missingOutputs(patterns, [...files, ...skipped]))
-    await appendFile(stderr, `roost: output file ${JSON.stringify(name)} was not found\n`)
+  const found = [...files, ...skipped].map(({ name }) => name)
+  const missing = missingOutputs(patterns, found, !array && (count === 1 || tasks !== undefined))
+  // Many parallel programs write their results on the first node only.
+  if (missing.length > 0 && index === 0) throw new RoostError('UNIT_FAILED', missingOutputsText(missing))
   return files
 }
 
-async function* filesIn(
-  sandbox: string,
-  patterns: readonly string[],
-  stderr: string,
-): AsyncGenerator<PublishedFile, void, void> {
-  for (const { name } of await listChecked(sandbox, patterns, stderr)) {
-    const handle = await openOutput(sandbox, patterns, name)
+async function* filesIn(sandbox: string, order: UnitOrder, stderr: string): AsyncGenerator<PublishedFile, void, void> {
+  for (const { name } of await listChecked(sandbox, order, stderr)) {
+    const handle = await openOutput(sandbox, order.outputs, name)
     try {
       const { mode } = await handle.stat()
       yield { name, mode: (mode & 0o100) === 0 ? 0o644 : 0o755, bytes: handle.createReadStream({ autoClose: false }) }

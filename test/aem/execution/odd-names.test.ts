@@ -44,13 +44,12 @@ test('every matching entry that cannot be fetched is reported', async () => {
   mkdirSync(Buffer.from(`${sandbox}/out/\xff`, 'latin1'))
   symlinkSync('nowhere', join(sandbox, 'out/link'))
   const { files, skipped = [] } = await listOutputs(sandbox, ['out/**', 'results'])
-  expect(files).toEqual([{ name: 'out/good', bytes: 0 }])
+  expect(files.map(({ name }) => name)).toEqual(['out/good', 'results/a'])
   expect(skipped.map(({ reason, isError }) => `${isError ? 'error' : 'note'}: ${reason}`).toSorted()).toEqual([
     'error: the name is not valid UTF-8',
     'error: the name is not valid UTF-8',
     'error: the path exceeds 1024 characters',
     'error: the path is more than 64 levels deep',
-    'note: it is a directory; end the pattern with /** to include its files',
     'note: the link does not point to a file in the sandbox',
   ])
 })

@@ -49,14 +49,16 @@ test('a name that is not UTF-8 fails stage.to and roost get, which still fetches
   expect(read('good')).toBe('fine\n')
 })
 
-test('roost get reports directories and missing files, and --force replaces a link instead of its target', async () => {
-  const id = await runJob({ run: 'mkdir results; echo new >link', stage: { out: ['results', 'link', 'absent'] } })
+test('roost get fetches directories, fails for a missing file, and --force replaces a link instead of its target', async () => {
+  const id = await runJob({
+    run: 'mkdir results; echo in >results/.a; echo new >link',
+    stage: { out: ['results', 'link', 'absent'] },
+  })
   writeTree(here.home, { target: 'old' })
   symlinkSync('target', join(here.home, 'link'))
   const { status, stderr } = await here.run('get', id, '--force')
-  expect(stderr).toContain('skipped "results": it is a directory')
   expect(stderr).toContain('output file "absent" was not found')
-  expect([status, read('link'), read('target')]).toEqual([0, 'new\n', 'old'])
+  expect([status, read('results/.a'), read('link'), read('target')]).toEqual([3, 'in\n', 'new\n', 'old'])
 })
 
 test('roost get fetches more files than fit in one request', async () => {

@@ -24,9 +24,9 @@ function writeJob(text: string, name = 'job.yaml'): string {
   return join(m1.home, name)
 }
 
-async function runJob(fields: object): Promise<string> {
+async function runJob(fields: object, status = 0): Promise<string> {
   const { id } = await m1.json('submit', writeJob(JSON.stringify({ where: 'Name == "m1"', ...fields })))
-  expect(await m1.run('wait', id)).toMatchObject({ status: 0 })
+  expect(await m1.run('wait', id)).toMatchObject({ status })
   return id
 }
 
@@ -42,27 +42,48 @@ test('--json reports warnings as one object on stderr, whether the command succe
   expect(await m1.run('--json', 'invite')).toMatchObject({ status: 0, stderr: '' })
 })
 
-test('get names a missing output even if the job wrote no other', async () => {
-  const id = await runJob({ run: 'true', stage: { out: ['absent', '*.log'] } })
-  const { stderr } = await m1.run('--json', 'get', id)
-  expect(JSON.parse(stderr)).toEqual({ warnings: ['output file "absent" was not found'] })
+test('get fails for a missing output, unless the job failed or another element wrote it', async () => {
+  const get = async (fields: object, status = 0): Promise<unknown[]> => {
+    const id = await runJob(fields, status)
+    const fetched = await m1.run('get', id, '--to', id)
+    return [fetched.status, fetched.stderr]
+  }
+  const missing = expect.stringContaining('output file "b" was not found')
+  const stage = { out: ['a', 'b', '*.log', '{c,}'] }
+  expect(await get({ run: 'touch a', stage })).toEqual([3, missing])
+  expect(await get({ run: 'touch a; exit 3', stage }, 3)).toEqual([0, missing])
+  const array = { run: 'touch $(echo a b | cut -d" " -f$ROOST_ARRAY_INDEX) x', stage }
+  expect(await get({ ...array, array: '1-2' })).toEqual([0, ''])
+  expect(await get({ ...array, array: '1-3' })).toEqual([3, expect.stringContaining('element 3: output file')])
 })
 
-test("staging from and to a volume reports what it skips on the unit's stderr", async () => {
+test('a folder job fails to fetch if it did not write a named output', async () => {
+  const directory = join(m1.home, 'project')
+  mkdirSync(directory)
+  writeFileSync(join(directory, 'kept'), '')
+  const id = await runJob({ run: 'touch made', stage: { here: true, directory, out: ['made', 'kept', 'absent'] } })
+  const { status, stderr } = await m1.run('get', id)
+  expect([status, stderr]).toEqual([3, expect.stringContaining('output file "absent" was not found')])
+})
+
+test('staging from and to a volume moves whole trees, or fails the job', async () => {
   mkdirSync(join(m1.home, 'tree/sub'), { recursive: true })
-  writeFileSync(join(m1.home, 'tree/file'), 'data\n')
-  for (const [name, target] of Object.entries({ good: 'file', dir: 'sub', 'sub/broken': 'nowhere' }))
+  writeFileSync(join(m1.home, 'tree/sub/file'), 'data\n')
+  for (const [name, target] of Object.entries({ good: 'sub/file', dir: 'sub' }))
     symlinkSync(target, join(m1.home, 'tree', name))
   await m1.json('fs', 'put', '-r', 'tree', 'home:/')
-  const stage = { from: { in: 'home:/tree' }, out: ['out/**', 'absent'], to: 'home:/results' }
-  const id = await runJob({ run: 'cat in/good; mkdir out; ln -s nowhere out/broken; ln -s ../in out/dir', stage })
-  const { stdout, stderr } = await m1.run('logs', id)
-  expect(stdout).toBe('data\n')
-  expect(stderr).toContain('skipped input "home:/tree/dir": it is a link to a directory')
-  expect(stderr).toContain('skipped input "home:/tree/sub/broken": it is a broken link')
-  expect(stderr).toContain('output "out/broken" cannot be copied')
-  expect(stderr).toContain('output "out/dir" cannot be copied')
-  expect(stderr).toContain('output file "absent" was not found')
+  const run = 'mkdir out; cat in/good in/dir/file >out/.both'
+  const stage = { from: { in: 'home:/tree' }, out: ['out'], to: 'home:/results' }
+  await runJob({ run, stage })
+  expect((await m1.run('fs', 'cat', 'home:/results/out/.both')).stdout).toBe('data\ndata\n')
+  const id = await runJob({ run, stage: { ...stage, out: ['out', 'absent'], to: 'home:/other' } }, 73)
+  expect((await m1.run('show', id)).stdout).toContain('output file "absent" was not found')
+  symlinkSync('nowhere', join(m1.home, 'tree/broken'))
+  await m1.json('fs', 'put', '-r', 'tree', 'home:/damaged')
+  const file = writeJob(JSON.stringify({ run, where: 'Name == "m1"', stage: { from: { in: 'home:/damaged' } } }))
+  const { status, stdout } = await m1.run('--json', 'submit', '--wait', file)
+  expect(status).not.toBe(0)
+  expect(JSON.parse(stdout).reason).toContain('"broken": it is a broken link')
 })
 
 test("a dry run applies the daemon's size limit to the signed job", async () => {

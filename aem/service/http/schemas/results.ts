@@ -28,6 +28,7 @@ export const resultPlanSchema = z
       .optional()
       .openapi({ description: "Set if the job's log is unavailable: the number of units that were not found." }),
     outputs: z.array(z.string()).optional().openapi({ description: "The job's `stage.out`. Only for its owner." }),
+    hasOutputs: z.boolean().optional().openapi({ description: 'Whether all of `outputs` should exist by now.' }),
     after: z.array(z.string()).optional().openapi({ description: "The job's `stage.results`. Only for its owner." }),
     folder: z
       .object({
