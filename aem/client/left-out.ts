@@ -9,10 +9,12 @@ export interface LeftOut {
   readonly directories: readonly string[]
   /** Credential files and private keys. */
   readonly credentials: readonly string[]
+  /** Links out of the folder, which are sent without their targets. */
+  readonly links: readonly string[]
 }
 
 /** Returns a line for each kind of thing that stayed behind, which says how to send it. */
-export function leftOutNotes({ directories = [], credentials = [] }: Partial<LeftOut> = {}): string[] {
+export function leftOutNotes({ directories = [], credentials = [], links = [] }: Partial<LeftOut> = {}): string[] {
   const notes: string[] = []
   if (directories.length > 0)
     notes.push(
@@ -23,6 +25,11 @@ export function leftOutNotes({ directories = [], credentials = [] }: Partial<Lef
     notes.push(
       `not sent (credentials): ${namesText(credentials)}; ` +
         "if the job needs one, and its machines' owners may read it, add --in FILE, or !FILE to .roostignore",
+    )
+  if (links.length > 0)
+    notes.push(
+      `not sent (the targets of links that point outside the folder): ${namesText(links)}; ` +
+        "if the job's machines lack one, add --in LINK",
     )
   return notes
 }

@@ -278,7 +278,6 @@ function reportOmissions(
     ['cannot run git, so ignored files are not sent even if it tracks them', selection.unreadRepositories],
     ["not sent (roost's own keys and data)", selection.withheld],
     ['not sent (sockets, pipes and devices)', selection.special],
-    ['links that point outside the folder (add --in LINK to send the target)', selection.outwardLinks],
     ['still being written, and sent in part', growing],
   ]
   for (const [label, names] of notes) {
@@ -286,9 +285,10 @@ function reportOmissions(
     const more = names.length > shown.length ? ` and ${names.length - shown.length} more` : ''
     if (names.length > 0) output?.progress(`${label}: ${shown.sort().join(', ')}${more}`, 'warning')
   }
-  const leftOut = { directories: selection.dataDirectories, credentials: selection.credentials }
+  const { dataDirectories: directories, credentials, outwardLinks: links } = selection
+  const leftOut = { directories, credentials, links }
   for (const note of leftOutNotes(leftOut)) output?.progress(note, 'warning')
-  if (leftOut.directories.length + leftOut.credentials.length > 0) job.onLeftOut(leftOut)
+  if (directories.length + credentials.length + links.length > 0) job.onLeftOut(leftOut)
 }
 
 function suggestOwnInput(output: Output | undefined, { description, inputs }: FolderJob, { entries }: Selection): void {

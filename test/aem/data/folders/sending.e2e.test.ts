@@ -1,5 +1,14 @@
 import { execFile } from 'node:child_process'
-import { globSync, mkdtempSync, readFileSync, realpathSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  globSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
@@ -85,6 +94,13 @@ test('ignored data and credentials stay behind and unchanged, and are named firs
   expect(second.stderr).not.toContain('may have failed')
   const { warnings } = await (await clientAt(1)).submit({ run: 'true', stage: { here: true } }, { directory: folder })
   expect(warnings.join()).toMatch(/data\/.*credentials.*\.env/)
+})
+
+test('a link out of the folder is named if the job fails', async () => {
+  const folder = folderWith({ a: '' })
+  symlinkSync('../absent', join(folder, 'data'))
+  const { stderr } = await roost(folder, 'run', '--here', 'ls data/')
+  expect(stderr).toMatch(/may have failed .*outside the folder\): data; .*--in LINK/)
 })
 
 test('a credential that only a pattern matches stays behind, also as an item', async () => {
