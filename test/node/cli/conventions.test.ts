@@ -20,7 +20,13 @@ const sources = globSync('{aem,lib,node,overlay,plugins,xfs}/**/*.ts', { cwd: RO
 test('listing, creating and removing are `ls`, `create` and `rm`', () => {
   const rivals = commands.filter(({ path }) => / (list|mk|make|new|add|remove|del|delete)$/.test(path))
   // These add to a set, and create nothing with a name of its own.
-  expect(rivals.map(({ path }) => path)).toEqual(['dev add', 'fs replica add', 'vo group add', 'vo ssh-key add'])
+  expect(rivals.map(({ path }) => path)).toEqual([
+    'dev add',
+    'fs replica add',
+    'vo group add',
+    'vo inviters add',
+    'vo ssh-key add',
+  ])
 })
 
 test.each(Object.entries({ ls: 'list', rm: 'remove' }))('`%s` can also be typed as `%s`', (verb, alias) => {

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { RoostError, seededRng } from '../../../../overlay/index.ts'
-import { FEED_BUFFER_COUNT_MAX, JobFeed, type JobEvent } from '../../../../aem/protocol/index.ts'
+import { FEED_BUFFER_COUNT_MAX, hideEventFailure, JobFeed, type JobEvent } from '../../../../aem/protocol/index.ts'
 
 const CONTROLLER = '12D3KooWJ2sZ9LSRm3Hnknode11111111111111111111111111'
 
@@ -41,6 +41,18 @@ function feedOver(log: readonly JobEvent[], { from = 1, readMax = 3 } = {}) {
 }
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+test('reads an event from the log if its hint hides the failure', async () => {
+  const ended: JobEvent = { number: 2, atMs: 1, type: 'ended', state: 'failed', exitCode: 1, reason: 'no such URL' }
+  const { feed, given, show, tick } = feedOver([logOf(2)[0]!, ended])
+  show(1)
+  const running = feed.run()
+  await settle()
+  show(2)
+  feed.hint(CONTROLLER, hideEventFailure(ended))
+  await endOf(running, tick)
+  expect(given.at(-1)).toEqual(ended)
+})
 
 /** Keeps waking a feed until it ends. */
 async function endOf(running: Promise<void>, tick: () => void): Promise<void> {
