@@ -12,6 +12,11 @@ export async function readTextFile(file: string, bytesMax: number): Promise<stri
   } catch (cause) {
     throw new RoostError('USAGE', `${file} cannot be read: ${(cause as Error).message}`, { cause })
   }
+  return decodeText(bytes)
+}
+
+/** Decodes UTF-8, or UTF-16 with a BOM. */
+export function decodeText(bytes: Uint8Array): string {
   const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8'
   return new TextDecoder(encoding).decode(bytes)
 }

@@ -21,6 +21,7 @@ import type { Globals } from './globals.ts'
 import { noteInvocation } from './invocation.ts'
 import { lastIds, type Last } from './last.ts'
 import { createOutput, type Streams } from './output.ts'
+import { pluginCatalog } from './plugin-catalog.ts'
 import type { Warnings } from './warnings.ts'
 
 let interrupt: AbortController | undefined
@@ -65,7 +66,7 @@ export function createSession(
   const context = (): Context | undefined => (selected ??= selectContext(globals, host.env))
   const settingsWith = async (
     flags: SettingTexts,
-    more?: Pick<Parameters<typeof loadSettings>[0], 'warn' | 'managed' | 'salvages'>,
+    more?: Pick<Parameters<typeof loadSettings>[0], 'warn' | 'managed' | 'salvages' | 'checksPlugins'>,
   ): Promise<Settings> =>
     loadSettings({
       flags: { ...flags, ...(globals.data !== undefined && { data: globals.data }) },
@@ -73,13 +74,16 @@ export function createSession(
       context: context(),
       configFile: globals.config,
       pluginNames: Object.keys(host.builtInPlugins),
+      catalog: pluginCatalog(host.builtInPlugins),
       ...more,
     })
   const settings = once(() => settingsWith({}))
   const clientSettings = once(() =>
     settings().catch(async (error: unknown) => {
       const salvaged = await settingsWith({}, { salvages: true }).catch(() => undefined)
-      if (!salvaged || globals.config || !existsSync(join(salvaged.dataDir, SOCKET_NAME))) throw error
+      // Any file could have been given by mistake, so --config alone does not identify a daemon.
+      const isInDoubt = globals.config !== undefined && !isDataExplicit(globals, host.env)
+      if (!salvaged || isInDoubt || !existsSync(join(salvaged.dataDir, SOCKET_NAME))) throw error
       output.progress(`warning: ${asRoostError(error).message}; fix this before the daemon restarts`, 'warning')
       return salvaged
     }),
@@ -128,9 +132,11 @@ export function createSession(
     host,
     globals,
     output,
-    // Only the commands that start a daemon pass flags, so the others do not repeat the warnings.
+    // Only the commands that start or check a daemon pass flags, so the others skip the warnings and the plugins.
     settings: (flags, managed) =>
-      flags ? settingsWith(flags, { warn: (text) => output.progress(text, 'warning'), managed }) : settings(),
+      flags
+        ? settingsWith(flags, { warn: (text) => output.progress(text, 'warning'), managed, checksPlugins: true })
+        : settings(),
     clientSettings,
     location,
     inContext(name) {

@@ -11,7 +11,7 @@ export function changedSettings(before: Settings, after: Settings): string[] {
     return old && now ? changedFields(old, now).map((key) => `plugins.${name}.${key}`) : [`plugins.${name}`]
   }
   return changedFields(before, after)
-    .filter((field) => !['context', 'managed', 'overridden'].includes(field))
+    .filter((field) => !['context', 'files', 'managed', 'overridden'].includes(field))
     .flatMap((field) =>
       field === 'plugins'
         ? changedFields(before.plugins, after.plugins).flatMap(inPlugin)

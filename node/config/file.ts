@@ -2,11 +2,12 @@ import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, resolve } from 'node:path'
 import { isMap, isScalar, LineCounter, parseDocument, type Document, type Node, type Pair } from 'yaml'
-import { portableDuration } from '../../lib/terminal/index.ts'
+import { decodeText, portableDuration } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { checkLayer } from './check.ts'
+import { checkLayer, type Fault } from './check.ts'
 import { warnIfDigitsLost, type Warn } from './label.ts'
 import { isRecord, toSettingValues } from './literal-text.ts'
+import { builtInPaths, type PluginCatalog } from './plugin-catalog.ts'
 import type { Layer } from './schema.ts'
 
 /** The size limit for a configuration file. */
@@ -18,38 +19,55 @@ const DURATIONS = /^(sensors\..+\.(every|timeout)|plugins\.monitor\.interval|plu
 /** No such setting is nested more deeply. This also ends the walk through a value that contains itself. */
 const DEPTH_MAX = 3
 
-/**
- * Reads and validates a configuration file. Returns undefined if it is missing and `optional`. Throws
- * `FILE_UNREADABLE`, or `CONFIG_MALFORMED` with a line and column. With `salvages`, an invalid file yields its
- * directories, if there is no doubt about them.
- */
-export async function readConfigFile(
-  file: string,
-  options: { readonly optional: boolean; readonly salvages?: boolean | undefined; readonly warn?: Warn | undefined },
-): Promise<Layer | undefined> {
-  let text: string
+interface ReadOptions {
+  /** Makes an invalid file yield its directories, if there is no doubt about them. */
+  readonly salvages?: boolean | undefined
+  /** Whether the file was found in a usual place. With `salvages`, it then counts as empty if it is unreadable. */
+  readonly isDefault?: boolean | undefined
+  readonly warn?: Warn | undefined
+  readonly catalog?: PluginCatalog | undefined
+}
+
+/** Reads and validates a configuration file. Throws `FILE_UNREADABLE`, or `CONFIG_MALFORMED` with a line and column. */
+export async function readConfigFile(file: string, options: ReadOptions): Promise<Layer> {
+  const text = await readText(file).catch((error: unknown) => {
+    if (options.salvages && options.isDefault) return ''
+    throw error
+  })
   try {
-    text = await readFile(file, 'utf8')
-  } catch (cause) {
-    const code = (cause as NodeJS.ErrnoException).code
-    if (options.optional && (code === 'ENOENT' || code === 'ENOTDIR')) return undefined
-    throw new RoostError('FILE_UNREADABLE', `cannot read configuration file ${file}: ${code}`, { cause, file })
-  }
-  if (text.length > FILE_BYTES_MAX)
-    throw new RoostError('CONFIG_MALFORMED', `${file} is longer than ${FILE_BYTES_MAX} bytes`, { file })
-  // The parser does not treat a lone CR as a line break, so a comment would swallow the rest of the file.
-  text = text.replaceAll(/\r(?!\n)/g, '\n')
-  try {
-    return parseConfig(text, file, options.warn)
+    return await parseConfig(text, file, options)
   } catch (error) {
     const lines: readonly string[] = text.match(/^[^#\n]*(?<![\w/-])(data|user)["']?[ \t]*[:=].*/gm) ?? []
     if (!options.salvages || !lines.every((line) => /^(data|user):/.test(line))) throw error
-    return parseConfig(lines.join('\n'), file, undefined)
+    return parseConfig(lines.join('\n'), file, {})
   }
 }
 
-/** Parses and validates the contents of a configuration file. */
-function parseConfig(text: string, file: string, warn: Warn | undefined): Layer {
+/** Returns the `CONFIG_MALFORMED` error for a fault in a file that is otherwise valid. */
+export async function errorAt(file: string, { path, message, hint }: Fault): Promise<RoostError> {
+  const text = await readText(file)
+  const { document, refuse } = parseText(text, file)
+  const plugins = document.get('plugins')
+  const names = isMap(plugins) ? plugins.items.map(({ key }) => String(key)) : []
+  const written = names.find((name) => locatePlugin(name, dirname(file)) === path[1])
+  return refuse(message, offsetOf(document, written ? path.with(1, written) : path), hint)
+}
+
+async function readText(file: string): Promise<string> {
+  const bytes = await readFile(file).catch((cause: NodeJS.ErrnoException) => {
+    throw new RoostError('FILE_UNREADABLE', `cannot read configuration file ${file}: ${cause.code}`, { cause, file })
+  })
+  if (bytes.length > FILE_BYTES_MAX)
+    throw new RoostError('CONFIG_MALFORMED', `${file} is longer than ${FILE_BYTES_MAX} bytes`, { file })
+  // The parser does not treat a lone CR as a line break, so a comment would swallow the rest of the file.
+  return decodeText(bytes).replaceAll(/\r(?!\n)/g, '\n')
+}
+
+/** Parses YAML. `refuse` creates the error for a problem at an offset. */
+function parseText(
+  text: string,
+  file: string,
+): { document: Document; refuse: (symptom: string, position: number, hint?: string) => RoostError } {
   const lines = new LineCounter()
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, stringKeys: true })
   const refuse = (symptom: string, position: number, hint?: string): RoostError => {
@@ -62,7 +80,19 @@ function parseConfig(text: string, file: string, warn: Warn | undefined): Layer 
       ...(hint && { hint }),
     })
   }
+  return { document, refuse }
+}
+
+/** Parses and validates the contents of a configuration file. */
+async function parseConfig(
+  text: string,
+  file: string,
+  { warn, catalog }: Pick<ReadOptions, 'warn' | 'catalog'>,
+): Promise<Layer> {
+  const { document, refuse } = parseText(text, file)
   const [syntax] = document.errors
+  if (syntax?.code === 'MULTIPLE_DOCS')
+    throw refuse('a second YAML document starts here', syntax.pos[0], 'remove the `---`, and merge the two parts')
   if (syntax) throw refuse(syntax.message.split('\n')[0]!, syntax.pos[0])
   let value: unknown
   try {
@@ -76,18 +106,21 @@ function parseConfig(text: string, file: string, warn: Warn | undefined): Layer 
       warnIfDigitsLost(String(key), label.source ?? '', (warning) => warn?.(`${file}: ${warning}`))
   const checked = checkLayer(value)
   if ('layer' in checked) return resolvePluginPaths(checked.layer, dirname(file))
-  throw refuse(checked.fault.message, offsetOf(document, checked.fault.path), checked.fault.hint)
+  // The plugins are loaded only to explain a fault.
+  const { fault } = (catalog ? checkLayer(value, await builtInPaths(catalog)) : checked) as typeof checked
+  throw refuse(fault.message, offsetOf(document, fault.path), fault.hint)
 }
 
 /** Makes the paths of plugins absolute, so that the daemon and commands load the same code wherever they run. */
 function resolvePluginPaths(layer: Layer, base: string): Layer {
   if (!layer.plugins) return layer
-  const locate = (name: string): string => {
-    if (name.startsWith('~/')) return resolve(homedir(), name.slice(2))
-    return /^(\/|\.\.?(\/|$))/.test(name) ? resolve(base, name) : name
-  }
-  const entries = Object.entries(layer.plugins).map(([name, settings]) => [locate(name), settings] as const)
+  const entries = Object.entries(layer.plugins).map(([name, settings]) => [locatePlugin(name, base), settings] as const)
   return { ...layer, plugins: Object.fromEntries(entries) }
+}
+
+function locatePlugin(name: string, base: string): string {
+  if (name.startsWith('~/')) return resolve(homedir(), name.slice(2))
+  return /^(\/|\.\.?(\/|$))/.test(name) ? resolve(base, name) : name
 }
 
 /** Returns the source offset of the setting at `path`: that of its key, else its value, else its nearest parent. */

@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import { configDirectoryPath, dataDirectoryPath, SYSTEM_CONFIG_DIRECTORY } from '../data/index.ts'
 
 /** Environment variables, in the form of `process.env`. */
@@ -9,8 +8,8 @@ export interface DefaultPaths {
   readonly dataDir: string
   /** The directory for the user's key and certificates. */
   readonly userDir: string
-  /** Configuration files, highest precedence first. */
-  readonly configFiles: readonly string[]
+  /** The directories with a configuration file, highest precedence first. */
+  readonly configDirs: readonly string[]
 }
 
 /** Returns the paths used when no setting overrides them. See `node/data/paths.ts` for the rules. */
@@ -21,6 +20,6 @@ export function defaultPaths(env: Environment): DefaultPaths {
   return {
     dataDir: dataDirectoryPath(undefined, from),
     userDir,
-    configFiles: [...dirs].map((dir) => join(dir, 'config.yaml')),
+    configDirs: [...dirs],
   }
 }

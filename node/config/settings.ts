@@ -1,12 +1,13 @@
-import { existsSync } from 'node:fs'
 import { hostname, userInfo } from 'node:os'
 import { isAbsolute, resolve } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import type { DaemonSettings } from './daemon-settings.ts'
 import { withEphemeralLayer } from './ephemeral.ts'
+import { configFilesIn, requireOneConfigFile } from './file-names.ts'
 import { SETTING_KEYS, type SettingKey, type SettingTexts } from './keys.ts'
 import { parseLabel, type Warn } from './label.ts'
 import { defaultPaths, type Environment } from './paths.ts'
+import type { PluginCatalog } from './plugin-catalog.ts'
 import type { Layer } from './schema.ts'
 import { DEFAULT_LISTEN, DEFAULT_PORT, DEFAULT_SOFTWARE } from './defaults.ts'
 import { contextDataDir, type Context } from './contexts.ts'
@@ -15,6 +16,8 @@ import { contextDataDir, type Context } from './contexts.ts'
 export type Settings = DaemonSettings & {
   /** The name of the context, unless it is the first one. */
   readonly context?: string
+  /** The configuration files that were read, highest precedence first. */
+  readonly files?: readonly string[]
   readonly ui?: Layer['ui']
   /** The managed settings and sensors that the owner's take precedence over. */
   readonly overridden?: readonly string[]
@@ -29,6 +32,10 @@ export interface SettingsSources {
   readonly configFile?: string | undefined
   /** The plugins that run unless a configuration file disables them. */
   readonly pluginNames: readonly string[]
+  /** Lets an error suggest a plugin's setting. */
+  readonly catalog?: PluginCatalog | undefined
+  /** Also checks the names and keys under `plugins`, for which it loads the plugins. It needs `catalog`. */
+  readonly checksPlugins?: boolean
   readonly managed?: Settings['managed']
   /** Takes only the directories from an invalid file, instead of failing. */
   readonly salvages?: boolean
@@ -45,7 +52,7 @@ export interface SettingsSources {
  */
 export async function loadSettings(sources: SettingsSources): Promise<Settings> {
   const paths = defaultPaths(sources.env)
-  const files = sources.configFile === undefined ? paths.configFiles.filter(existsSync) : [resolve(sources.configFile)]
+  const files = sources.configFile === undefined ? findFiles(paths.configDirs, sources) : [resolve(sources.configFile)]
   const variables = Object.entries(textsFromEnvironment(sources.env)).filter(([key]) => !(key in sources.flags))
   const flags = await layerFromTexts(sources.flags, sources.warn)
   const shared = [
@@ -53,7 +60,8 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     ...(await readFiles(files, sources.configFile === undefined, sources)),
   ]
   const context = sources.context?.id === undefined ? undefined : sources.context
-  const given = [flags, ...(context ? await contextLayers(context, shared, sources) : shared)]
+  const contextFiles = context ? findFiles([contextDataDir(context, sources.env)], sources) : []
+  const given = [flags, ...(context ? await contextLayers(context, contextFiles, shared, sources) : shared)]
   const own = withEphemeralLayer(given, sources.warn)
   const { managed } = sources
   const merged = managed && (await import('./managed.ts')).addManagedLayer(own, managed)
@@ -62,7 +70,8 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
   const first = <Key extends keyof Layer>(key: Key): Layer[Key] =>
     layers.find((layer) => layer[key] !== undefined)?.[key]
   const discovery = first('discovery')
-  return {
+  const settings: Settings = {
+    files: [...contextFiles, ...files],
     ...(context && { context: context.name }),
     ...(merged && { managed, overridden: merged.overridden }),
     dataDir: first('data') ?? paths.dataDir,
@@ -96,6 +105,17 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
     logSize: first('log-size') ?? 10 * 1024 ** 2,
     logFiles: first('log-files') ?? 5,
   }
+  if (sources.checksPlugins && sources.catalog && settings.files?.length)
+    await (await import('./plugin-sections.ts')).requireKnownSections(settings, sources.catalog)
+  return settings
+}
+
+/** Throws `CONFIG_MALFORMED` with a file and line if a plugin has failed because of a setting in the owner's files. */
+export async function requireValidPlugins({ files = [] }: Settings, failures: readonly RoostError[]): Promise<void> {
+  for (const failure of failures) {
+    const error = await (await import('./plugin-sections.ts')).locatePluginError(files, failure)
+    if (error) throw error
+  }
 }
 
 /**
@@ -109,16 +129,21 @@ export async function findOwnSetting(
   const texts = textsFromEnvironment(env)
   const variable = keys.find((key) => key in texts)
   if (variable) return SETTING_KEYS[variable].env
-  const file = configFile ?? defaultPaths(env).configFiles[0]!
-  const [layer] = await readFiles([resolve(file)].filter(existsSync), true, {})
+  const file = configFile ?? configFilesIn(defaultPaths(env).userDir)[0]
+  const [layer] = await readFiles(file === undefined ? [] : [resolve(file)], configFile === undefined, {})
   const key = keys.find((one) => layer?.[one] !== undefined)
   return key && `${key} in ${file}`
 }
 
 /** Puts a context's own settings before the shared ones, without those that two daemons cannot share. */
-async function contextLayers(context: Context, shared: readonly Layer[], sources: SettingsSources): Promise<Layer[]> {
+async function contextLayers(
+  context: Context,
+  files: readonly string[],
+  shared: readonly Layer[],
+  sources: SettingsSources,
+): Promise<Layer[]> {
   const data = contextDataDir(context, sources.env)
-  const own = await readFiles([resolve(data, 'config.yaml')].filter(existsSync), true, sources)
+  const own = await readFiles(files, true, sources)
   const inherited = shared.map(({ plugins = {}, ui: _ui, ...layer }) => ({
     ...layer,
     plugins: plugins['xfs'] ? { ...plugins, xfs: { ...plugins['xfs'], port: 0 } } : plugins,
@@ -126,15 +151,19 @@ async function contextLayers(context: Context, shared: readonly Layer[], sources
   return [{ data }, ...own, { port: context.port ?? 0, 'api-port': 0, announce: [], connect: [] }, ...inherited]
 }
 
+function findFiles(directories: readonly string[], { salvages }: Pick<SettingsSources, 'salvages'>): string[] {
+  for (const directory of salvages ? [] : directories) requireOneConfigFile(directory)
+  return directories.flatMap(configFilesIn)
+}
+
 async function readFiles(
   files: readonly string[],
-  optional: boolean,
-  { warn, salvages }: Pick<SettingsSources, 'warn' | 'salvages'>,
+  isDefault: boolean,
+  { warn, salvages, catalog }: Pick<SettingsSources, 'warn' | 'salvages' | 'catalog'>,
 ): Promise<Layer[]> {
   if (files.length === 0) return []
   const { readConfigFile } = await import('./file.ts')
-  const layers = await Promise.all(files.map((file) => readConfigFile(file, { optional, warn, salvages })))
-  return layers.filter((layer) => layer !== undefined)
+  return Promise.all(files.map((file) => readConfigFile(file, { isDefault, warn, salvages, catalog })))
 }
 
 function textsFromEnvironment(env: Environment): SettingTexts {

@@ -189,7 +189,7 @@ async function start(dir: string, number: number, args: readonly string[], tools
     dataDir,
     signal: tools.signal,
   })
-  const warnings = [...status.plugins.flatMap((plugin) => plugin.warnings ?? []), ...describeFailedPlugins(status)]
+  const warnings = describeFailedPlugins(status)
   for (const warning of warnings) tools.progress(`warning: ${name}: ${warning}`, 'warning')
   const identity: ProcessIdentity = describeProcess(pid) ?? { pid, started: 'ended' }
   return { number, id: status.id, name, address: status.addresses[0] ?? '', dataDir, process: identity }

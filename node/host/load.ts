@@ -35,6 +35,11 @@ export async function loadPlugin(
   return loadPackage(name, options.searchDirs.slice(0, 1)).catch(builtIn)
 }
 
+/** Checks whether `loadPlugin` would find a package, without running its code. */
+export function isInstalled(name: string, searchDirs: readonly string[]): boolean {
+  return name.startsWith('file:') || findManifest(name, searchDirs) !== undefined
+}
+
 async function loadPackage(name: string, searchDirs: readonly string[]): Promise<Plugin> {
   const path = resolveEntry(name.startsWith('file:') ? fileURLToPath(name) : name, searchDirs)
   shareOwnPackage()
@@ -57,10 +62,8 @@ function resolveEntry(name: string, searchDirs: readonly string[]): string {
     if (statSync(name).isDirectory()) return readEntry(join(name, 'package.json'))
     return basename(name) === 'package.json' ? readEntry(name) : name
   }
-  for (const base of [import.meta.url, ...searchDirs.map((dir) => pathToFileURL(join(dir, 'package.json')).href)]) {
-    const manifestPath = packageManifest(name, base)
-    if (manifestPath !== undefined) return readEntry(manifestPath)
-  }
+  const manifestPath = findManifest(name, searchDirs)
+  if (manifestPath !== undefined) return readEntry(manifestPath)
   throw new RoostError('PLUGIN_FAILED', `cannot find a plugin or package named ${name}`, {
     hint: `install it next to roost with \`npm install ${name}\`, or give a path that starts with / or ./`,
   })
@@ -101,6 +104,11 @@ function shareOwnPackage(): void {
       }
     },
   })
+}
+
+function findManifest(name: string, searchDirs: readonly string[]): string | undefined {
+  const bases = [import.meta.url, ...searchDirs.map((dir) => pathToFileURL(join(dir, 'package.json')).href)]
+  return bases.map((base) => packageManifest(name, base)).find((path) => path !== undefined)
 }
 
 function packageManifest(name: string, base: string): string | undefined {

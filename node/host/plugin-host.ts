@@ -1,5 +1,5 @@
 import type { Host, Log, Plugin, RunningPlugin } from '../../overlay/contract/index.ts'
-import { asRoostError, nearest, RoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { orderByNeeds } from './order.ts'
 import { startWithin, stopWithin } from './time-limits.ts'
 
@@ -8,8 +8,6 @@ export interface PluginState {
   readonly version: string
   readonly state: 'running' | 'failed' | 'stopped'
   readonly error?: RoostError
-  /** One message for each configured key that the plugin does not know. */
-  readonly warnings?: string[]
 }
 
 /** A plugin's `Host`, with a function that undoes everything registered through it. */
@@ -25,7 +23,6 @@ interface Entry {
   readonly plugin: Pick<Plugin, 'name' | 'version'>
   state: PluginState['state']
   error?: RoostError
-  warnings?: string[]
   lease?: HostLease
   running?: RunningPlugin
 }
@@ -88,12 +85,11 @@ export class PluginHost {
   }
 
   states(): readonly PluginState[] {
-    return this.#entries.map(({ plugin, state, error, warnings = [] }) => ({
+    return this.#entries.map(({ plugin, state, error }) => ({
       name: plugin.name,
       version: plugin.version,
       state,
       ...(error && { error }),
-      ...(warnings.length > 0 && { warnings }),
     }))
   }
 
@@ -127,8 +123,6 @@ export class PluginHost {
       if (missing !== undefined)
         throw new RoostError('PLUGIN_FAILED', `${plugin.name} needs ${missing}, whose plugin did not start`)
       entry.lease = await this.#makeHost(plugin, (name) => this.#service(plugin, name))
-      entry.warnings = describeUnknownSettings(plugin, entry.lease.host.config)
-      for (const warning of entry.warnings) this.#log.warn({ plugin: plugin.name }, warning)
       const running = await startWithin(plugin, entry.lease.host)
       if (typeof running !== 'object' || running === null)
         throw new RoostError('PLUGIN_FAILED', `${plugin.name}: start() must return an object with stop()`)
@@ -175,16 +169,4 @@ function asPluginError(plugin: Pick<Plugin, 'name'>, thrown: unknown): RoostErro
   const error = asRoostError(thrown)
   if (error.code !== 'INTERNAL') return error
   return new RoostError('PLUGIN_FAILED', `${plugin.name}: ${error.message}`, { cause: thrown })
-}
-
-/** Returns a warning for each configured key that the plugin does not know. A plugin without `settings` accepts any key. */
-function describeUnknownSettings({ name, settings }: Plugin, config: Host['config']): string[] {
-  if (settings === undefined) return []
-  return Object.keys(config)
-    .filter((key) => !settings.includes(key))
-    .map((key) => {
-      const guess = nearest(key, settings)
-      const advice = guess === undefined ? `known settings: ${settings.join(', ') || 'none'}` : `did you mean ${guess}?`
-      return `ignoring unknown setting plugins.${name}.${key}; ${advice}`
-    })
 }

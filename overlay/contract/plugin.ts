@@ -34,7 +34,10 @@ export interface Plugin {
   readonly uses?: readonly string[]
   /** The services that this plugin offers once started. */
   readonly provides: readonly string[]
-  /** The keys that the plugin reads from `host.config`. If they are declared, the daemon warns about any other key. */
+  /**
+   * The keys that the plugin reads from `host.config`. If they are declared, any other key keeps the daemon from
+   * starting. List `a.b` as well as `a` to check the keys of a nested map.
+   */
   readonly settings?: readonly string[]
   readonly commands?: PluginCommands
   /** Describes a built-in plugin's data directory. */

@@ -18,7 +18,7 @@ test('every daemon setting has a row with its flag and environment variable', ()
 
 test.each(Object.entries(builtInPlugins))('the rows for the %s plugin are exactly its settings', async (name, load) => {
   const rows = page.match(new RegExp(`(?<=^\\| \`plugins\\.${name}\\.)[\\w-]+(?=\`)`, 'gm')) ?? []
-  expect(rows.toSorted()).toEqual((await load()).settings?.toSorted())
+  expect(rows.toSorted()).toEqual((await load()).settings?.filter((key) => !key.includes('.')).toSorted())
 })
 
 test('the example configuration is valid and uses every daemon setting', () => {

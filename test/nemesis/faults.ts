@@ -38,8 +38,8 @@ export const FAULTS: Readonly<Record<FaultName, Fault>> = {
       return () => victim.start()
     },
   },
-  'broken-files': brokenPlugin('xfs: { store: lots }'),
-  'broken-jobs': brokenPlugin('aem: { cores: lots }'),
+  'broken-files': brokenPlugin({ xfs: { store: 'lots' } }),
+  'broken-jobs': brokenPlugin({ aem: { keep: 'long' } }),
   isolate: { isTolerated: true, inject: isolate },
   deaf: { isTolerated: true, inject: (victim, grid) => grid.cut(routesFrom(victim, grid).map(reverse)) },
   mute: { isTolerated: true, inject: (victim, grid) => grid.cut(routesFrom(victim, grid)) },
@@ -87,12 +87,12 @@ export const FAULTS: Readonly<Record<FaultName, Fault>> = {
   },
 }
 
-function brokenPlugin(settings: string): Fault {
+function brokenPlugin(typo: object): Fault {
   return {
     isTolerated: true,
     async inject(victim) {
       await victim.stop()
-      await victim.start({ typo: `plugins:\n  ${settings}\n` })
+      await victim.start({ typo })
       return async () => {
         await victim.stop()
         await victim.start()

@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { socketFetch } from '../../node/client/index.ts'
 import { LOG_NAME, SOCKET_NAME } from '../../node/data/index.ts'
 import type { Fetch } from '../../overlay/contract/index.ts'
@@ -66,9 +66,14 @@ export class Member {
     await once(this.#relay.stdout!, 'readable')
   }
 
-  /** Starts the daemon. With a `typo` in the settings of its plugins, the daemon runs although the command fails. */
-  async start({ ticket, typo }: { readonly ticket?: string; readonly typo?: string } = {}): Promise<void> {
-    this.machine.configure(typo ?? CONFIG)
+  /** Starts the daemon. With a `typo` in its fleet profile's settings of a plugin, it runs although the command fails. */
+  async start({ ticket, typo }: { readonly ticket?: string; readonly typo?: object } = {}): Promise<void> {
+    this.machine.configure(CONFIG)
+    const profile = join(this.machine.dataDir, 'plugins/fleet/resources/managed.json')
+    if (typo) {
+      mkdirSync(dirname(profile), { recursive: true })
+      writeFileSync(profile, JSON.stringify({ settings: { plugins: typo } }))
+    } else rmSync(profile, { force: true })
     const { status, text } = await this.trySh(ticket ? this.command('join', ticket) : this.command('up', '--detach'))
     if (typo ? !text.includes('PLUGIN_FAILED') : status !== 0)
       throw new Error(`${this.name} started with status ${status}: ${text}`)

@@ -14,7 +14,8 @@ import {
   SHARES_COUNT_MAX,
 } from './schemas.ts'
 
-const settingsSchema = z.object({
+/** It is strict, because a damaged key would otherwise bring back a default that may be more open. */
+const settingsSchema = z.strictObject({
   enabled: z.boolean().optional(),
   network: networkSchema.optional(),
   proxy: proxySchema.optional(),
@@ -60,8 +61,13 @@ export function configuredSettings({ isolation, accounts, users }: Host['config'
       `plugins.aem.accounts.${named}: any member can choose this name; write the id from \`roost vo members --json\` or group:NAME, or use \`roost node account\``,
     )
   const { enabled, network, proxy, addresses, read, write, ports } = parsed.data.isolation
+  const isEnabled = enabled ?? (users === false ? false : undefined)
+  if (isEnabled === false && network !== undefined && network !== 'host')
+    throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.isolation.network has no effect while isolation is off', {
+      hint: 'set `enabled: true` beside it, or remove it',
+    })
   return {
-    enabled: enabled ?? (users === false ? false : undefined),
+    enabled: isEnabled,
     network,
     proxy,
     addresses: Object.fromEntries(addresses.map((address) => [address, true])),

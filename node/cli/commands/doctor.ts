@@ -37,7 +37,7 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   // These come first, because they can change which GPUs are offered.
   const tested = flags['jobs'] ? await jobChecks(session, String(flags['resolve'] ?? 'example.org')) : []
   const location = await session.location()
-  const settings = await session.settings()
+  const settings = await session.clientSettings()
   const shared = chosenDaemonIn(location.dataDir)
   const daemon = await daemonChecks(session, shared?.account)
   const local = shared
@@ -51,6 +51,7 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   // The daemon's check replaces a local check of the same name.
   const reported = new Set(daemon.checks.map((check) => check.name))
   let checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
+  checks.push(...(await configurationChecks(session)))
   checks.push(...(await serviceChecks(location.dataDir, session.host.env, location.dev !== undefined)))
   checks.push(...(shared ? [] : await setupChecks(session, location.dataDir)), ...tested)
   checks.push(...recoveredChecks([session.stateDir, location.dataDir]))
@@ -63,6 +64,17 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   if (toDo.length > 0) session.output.line('')
   for (const line of new Set(toDo.map(({ name, hint }) => `${name}: ${hint}`))) session.output.line(line)
   if (checks.some((check) => check.state === 'failed')) throw new QuietExit(EXIT.failed)
+}
+
+/** Reports a fault in the configuration files, with which the daemon would not start again. */
+async function configurationChecks(session: Session): Promise<Check[]> {
+  try {
+    await session.settings({})
+    return []
+  } catch (thrown) {
+    const { message, hint } = asRoostError(thrown)
+    return [{ name: 'configuration', state: 'failed', detail: message, hint }]
+  }
 }
 
 async function setupChecks(session: Session, dataDir: string): Promise<Check[]> {

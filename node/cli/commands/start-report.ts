@@ -41,7 +41,6 @@ export async function reportStart(
     ...(status.isClient && hasJoined ? await checkGateway(fetch) : []),
     ...findSetupProblems(dataDir, host.env, { maySleep }).map((problem) => `${problem}; ${SETUP_HINT}`),
     ...(lending?.warnings ?? []),
-    ...status.plugins.flatMap((plugin) => plugin.warnings ?? []),
     ...(isWarned ? [`${isolation.detail}; ${isolation.hint}`] : []),
   ]
   output.document({

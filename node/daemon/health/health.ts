@@ -155,7 +155,7 @@ async function checkDisk({ about }: HealthDependencies): Promise<Check> {
   return { name: 'disk', state, detail, hint: 'free some space; the node accepts no new work when its disk is full' }
 }
 
-/** Reports each plugin's state, its unknown settings and its own health checks. */
+/** Reports each plugin's state and its own health checks. */
 async function checkPlugins({ plugins }: HealthDependencies): Promise<Check[]> {
   const states = plugins
     .states()
@@ -163,12 +163,6 @@ async function checkPlugins({ plugins }: HealthDependencies): Promise<Check[]> {
       error
         ? { name: `plugin ${name}`, state: 'failed', detail: error.message, hint: error.hint }
         : { name: `plugin ${name}`, state: 'ok', detail: state },
-    )
-  const hint = 'correct or remove the key in the configuration file, then restart the daemon'
-  const settings = plugins
-    .states()
-    .flatMap(({ name, warnings = [] }) =>
-      warnings.map((detail): Check => ({ name: `settings ${name}`, state: 'warning', detail, hint })),
     )
   const own = await Promise.all(
     plugins
@@ -178,7 +172,7 @@ async function checkPlugins({ plugins }: HealthDependencies): Promise<Check[]> {
         runPluginChecks(name, () => running.gridChecks?.()),
       ]),
   )
-  return [...states, ...settings, ...own.flat()]
+  return [...states, ...own.flat()]
 }
 
 /** Returns a plugin's own checks, or a failed one that names the plugin if they throw. */

@@ -1,4 +1,5 @@
 import { MetricsRegistry, type Surface } from '../../api/index.ts'
+import { requireValidPlugins } from '../../config/index.ts'
 import { standardDirectories } from '../../data/index.ts'
 import type { PluginHost } from '../../host/index.ts'
 import { machineMeter } from '../../measure/index.ts'
@@ -71,6 +72,8 @@ export async function hostPlugins(earlier: Serving, cleanups: AsyncDisposableSta
   })
   cleanups.defer(() => plugins.stop())
   cleanups.defer(() => lending.stop())
+  const failures = plugins.states().flatMap(({ error }) => error ?? [])
+  await requireValidPlugins(options.configuration.initial, failures)
   if (!isClient) await lending.start(announce)
   await enter?.()
   void applications.withdrawOrphans()

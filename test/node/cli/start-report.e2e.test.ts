@@ -1,22 +1,26 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { LOG_NAME } from '../../../node/data/index.ts'
 import { Machine, type Outcome } from '../../support/machine.ts'
 
-const MISSPELLED = 'ignoring unknown setting plugins.aem.leese; did you mean lease?'
-const UNKNOWN =
-  'ignoring unknown setting plugins.xfs.capacity; known settings: archives, disks, empty-catalogs, http, port, repair-rate, store'
 const JOB_RIGHTS = "other members' jobs run "
 
 const [first, second] = [new Machine(), new Machine()]
+let refused: Outcome
 let started: Outcome
 let joined: Outcome
 
 beforeAll(async () => {
-  first.configure('plugins: { aem: { leese: 5s, copies: many } }')
+  first.configure('plugins:\n  monitor:\n    alertWebhooks: never\n')
+  refused = await first.run('up', '--detach')
+  first.configure('')
+  mkdirSync(join(first.dataDir, 'plugins/aem'), { recursive: true })
+  writeFileSync(
+    join(first.dataDir, 'plugins/aem/isolation.json'),
+    '{"netwrok":"none","paths":{},"ports":{},"accounts":{}}',
+  )
   started = await first.run('up', '--detach')
-  second.configure('plugins: { aem: { users: false }, xfs: { capacity: 1GiB } }')
+  second.configure('plugins: { aem: { users: false } }')
   const signs = (second.env['ROOST_SIGNS_DIR'] = join(second.home, 'signs'))
   for (const path of ['sys/class/power_supply/BAT0', 'run/NetworkManager'])
     mkdirSync(join(signs, path), { recursive: true })
@@ -32,7 +36,7 @@ afterAll(async () => {
 })
 
 test('up --detach fails if a plugin does not start, and leaves the other plugins running', async () => {
-  expect(started.stderr).toMatch(/plugin aem failed to start: .*plugins\.aem\.copies.*\(PLUGIN_FAILED\)/)
+  expect(started.stderr).toMatch(/plugin aem failed to start: .*isolation\.json is damaged.*\(PLUGIN_FAILED\)/)
   expect(started.status).toBe(1)
   expect((await first.ask('/status')).plugins).toMatchObject([
     { name: 'xfs', state: 'running' },
@@ -43,15 +47,21 @@ test('up --detach fails if a plugin does not start, and leaves the other plugins
   ])
 })
 
-test('up --detach, the log and doctor name an unknown plugin setting', async () => {
-  expect(started.stderr).toContain(`warning: ${MISSPELLED}`)
-  expect(readFileSync(join(first.dataDir, LOG_NAME), 'utf8')).toContain(MISSPELLED)
-  expect((await first.run('doctor')).stdout).toContain(MISSPELLED)
+test("an invalid value in a plugin's settings keeps the daemon from starting", () => {
+  expect(refused.stderr).toMatch(/config\.yaml:3:5: plugins\.monitor\.alertWebhooks must be .*CONFIG_MALFORMED/)
+  expect(refused.status).toBe(2)
+  expect(started.stderr).not.toContain('already running')
 })
 
-test('join warns about unknown settings only, and succeeds', () => {
-  expect(joined.stderr.match(/ignoring unknown setting.*/g)).toEqual([UNKNOWN])
-  expect(joined.status).toBe(0)
+test('the owner keeps control of a running daemon while its configuration is wrong', async () => {
+  for (const text of ['plugins: { aem: { network: none } }', 'network: none']) {
+    second.configure(text)
+    const doctor = await second.run('doctor')
+    expect(doctor.stdout).toMatch(/failed +configuration .*unknown setting "network"[^]*plugins > aem > isolation/)
+    for (const words of [['status'], ['node', 'pause'], ['node', 'resume']])
+      expect(await second.run(...words)).toMatchObject({ status: 0 })
+  }
+  second.configure('plugins: { aem: { users: false } }')
 })
 
 test('up and join say whether the machine stays up, why, and how to change that', async () => {

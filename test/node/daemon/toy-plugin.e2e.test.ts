@@ -87,19 +87,12 @@ test('a plugin package adds routes, attributes and a command, alongside a failed
   expect(stdout).toMatch(/ok +sensor Licences +Licences=12/)
 })
 
-test('a missing plugin fails up --detach, which says what to install, and the other plugins run', async () => {
+test('a missing plugin keeps the daemon from starting, and the error says what to install', async () => {
   machine = new Machine()
   const config = join(machine.home, 'config.yaml')
   writeFileSync(config, 'plugins:\n  roost-plugin-missing: {}\n')
-  try {
-    expect(await machine.run('--config', config, 'up', '--detach')).toMatchObject({
-      status: 1,
-      stderr: expect.stringContaining('npm install roost-plugin-missing'),
-    })
-    const { plugins } = await machine.ask('/status')
-    expect(plugins).toContainEqual(expect.objectContaining({ name: 'roost-plugin-missing', state: 'failed' }))
-    expect(plugins).toContainEqual(expect.objectContaining({ name: 'aem', state: 'running' }))
-  } finally {
-    await machine.run('down')
-  }
+  expect(await machine.run('--config', config, 'up', '--detach')).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('npm install roost-plugin-missing'),
+  })
 })
