@@ -29,7 +29,7 @@ makeMinimalRoot(join(images, 'little'))
 const log = { debug() {}, info() {}, warn() {}, error() {} }
 const root = join(place, 'units')
 const host = { self: 'bench', dataDir: place, config: {}, log, trust: { user: orderOf(0, COMMAND).owner } }
-const isolation = await NodeIsolation.open(host, { isUpgraded: false })
+const isolation = await NodeIsolation.open(host)
 const capabilities = isolation.applyTo(
   await probeHost({ root, images: join(place, 'images'), offeredImages: images }, log),
 )

@@ -85,7 +85,15 @@ export {
 } from './lending/index.ts'
 export { transferLimitsOf } from './confinement.ts'
 export type { TransferLimits } from './staging/index.ts'
-export { guardProblem, isBelow, SYSTEM_PATHS, type Relay, type SharedMount, type UnitUser } from './isolation/index.ts'
+export {
+  guardProblem,
+  isBelow,
+  ownsPort,
+  SYSTEM_PATHS,
+  type Relay,
+  type SharedMount,
+  type UnitUser,
+} from './isolation/index.ts'
 export { traceOf } from './suspension.ts'
 export { findProcesses } from './unit-processes.ts'
 export { type SetupDependencies } from './unit-setup.ts'

@@ -1,5 +1,5 @@
 import { PermanentDeliveryError, pipeToCommand, postWebhook } from '../../lib/common/index.ts'
-import { closedEndpoints, describeClosed } from '../../lib/http/index.ts'
+import { closedEndpoints, describeClosed, type Endpoint } from '../../lib/http/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import { BoundedMap, KeyedMutex, RoostError, Semaphore, type PeerId } from '../../overlay/index.ts'
 import {
@@ -117,13 +117,9 @@ export class NoticeSender {
     // Only the node's owner may post to local addresses. Other members could otherwise reach private services on this
     // machine.
     const localAccess = owner === host.trust.user ? 'allow' : 'deny'
-    const allowed = this.#dependencies.allowedPrivate?.()
-    const denied = (name: string): RoostError =>
-      new RoostError(
-        'UNIT_FAILED',
-        `${name} ${describeClosed(allowed)}; another member's job cannot send requests to it`,
-      )
-    const isLocal = closedEndpoints(allowed)
+    const denied = (name: string, endpoint: Endpoint): RoostError =>
+      new RoostError('UNIT_FAILED', `${name} ${describeClosed(endpoint)}`)
+    const isLocal = closedEndpoints(this.#dependencies.allowedPrivate?.())
     try {
       if (channel === 'web') await postWebhook(target, notification, { localAccess, isLocal, denied, signal })
       else if (mailCommand === undefined) return 'refused'

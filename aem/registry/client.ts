@@ -1,6 +1,7 @@
 import { z } from 'zod'
 import {
   asDownloadError,
+  describeClosed,
   download,
   DownloadError,
   HttpClient,
@@ -54,11 +55,8 @@ export class RegistryClient {
     this.#http = new HttpClient({
       ...options,
       silenceMs: (options.retry ?? RETRY_OPTIONS).silenceMs,
-      denied: (host) =>
-        new RoostError(
-          'DENIED',
-          `this job may not pull from ${host}, which is a local address or on a private network that is closed to it`,
-        ),
+      denied: (host, endpoint) =>
+        new RoostError('DENIED', `this job may not pull from ${host}, which ${describeClosed(endpoint)}`),
     })
   }
 

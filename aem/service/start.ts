@@ -33,7 +33,7 @@ export function startJobs(host: Host): Promise<RunningPlugin> {
       shutdown: stagesOf(cleanups),
     }
     const stores = await openStores(basis)
-    const machine = await probeMachine(basis, { isUpgraded })
+    const machine = await probeMachine(basis)
     const parts = assemble({ ...basis, ...stores, ...machine })
     await recover(parts, { worker: workerPortsOf(parts), controller: controllerPortsOf(parts) })
     await startUpkeep(parts)

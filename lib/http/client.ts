@@ -15,7 +15,7 @@ export interface HttpClientOptions {
    */
   readonly localAccess: 'allow' | 'deny' | 'if-first'
   /** Creates the error for a request that `localAccess` forbids. */
-  readonly denied: (hostname: string) => RoostError
+  readonly denied: (hostname: string, endpoint: Endpoint) => RoostError
   /**
    * Decides whether an endpoint is on this machine. Default: `isLocalEndpoint`. Tests replace it, because all of their
    * servers are local.
@@ -115,9 +115,9 @@ export class HttpClient {
     const remotePort = Number(port || (protocol === 'https:' ? 443 : 80))
     // Behind a proxy, outside names often do not resolve at all.
     const found = await lookup(name, { all: true }).catch(() => [])
-    const isLocal = found.some(({ address }) => this.#options.isLocal({ remoteAddress: address, remotePort }))
-    if (isLocal && this.#allowsLocal === false) throw this.#options.denied(name)
-    if (isLocal || proxied === undefined || /\.localhost\.?$/.test(hostname)) return direct
+    const local = found.map(({ address }) => ({ remoteAddress: address, remotePort })).find(this.#options.isLocal)
+    if (local && this.#allowsLocal === false) throw this.#options.denied(name, local)
+    if (local || proxied === undefined || /\.localhost\.?$/.test(hostname)) return direct
     this.#allowsLocal ??= false
     return proxied
   }
@@ -144,8 +144,9 @@ export class HttpClient {
         if (error !== null) return callback(error, null)
         this.#allowsLocal ??= this.#options.isLocal(socket)
         if (this.#allowsLocal || !this.#options.isLocal(socket)) return callback(null, socket)
+        const denial = this.#options.denied(target.hostname, socket)
         socket.destroy()
-        callback(this.#options.denied(target.hostname), null)
+        callback(denial, null)
       })
   }
 }

@@ -80,9 +80,12 @@ export function closedEndpoints(allowedPrivate: readonly string[] | undefined): 
     allowedPrivate && !isAmong(allowedPrivate, endpoint) ? isPrivateEndpoint(endpoint) : isLocalEndpoint(endpoint)
 }
 
-/** Says why `closedEndpoints` has refused a host, as a phrase that follows its name. */
-export function describeClosed(allowedPrivate: readonly string[] | undefined): string {
-  return allowedPrivate ? 'is this machine, or on a private network that its owner does not share' : 'is this machine'
+/** Says why `closedEndpoints` has refused a host, and how to open it, as a phrase that follows the host's name. */
+export function describeClosed(endpoint: Endpoint): string {
+  if (isLocalEndpoint(endpoint)) return 'is this machine, which an isolated job cannot use'
+  const { remoteAddress = '', remotePort } = endpoint
+  const address = isIPv6(remoteAddress) ? `[${remoteAddress}]` : remoteAddress
+  return `is on a private network; the machine's owner can open it with \`roost node share ${address}:${remotePort}\``
 }
 
 function isAmong(ranges: readonly string[], { remoteAddress = '', remotePort }: Endpoint): boolean {

@@ -23,11 +23,13 @@ export interface Relay {
   /** The member whose other units the unit may connect to. */
   readonly member: string
   readonly node: string
+  /** The node's name, with which a refusal is explained. */
+  readonly machine?: string | undefined
   /** The nodes of the job. Some may run on this machine. */
   readonly peers: readonly string[]
   /** The loopback ports that the machine's owner shares. */
   readonly ports: readonly number[]
-  /** Limits other machines to public addresses and the job's own units, or closes them and the name servers. */
+  /** Limits other machines to public addresses and the member's own units, or closes them and the name servers. */
   readonly scope?: 'internet' | 'none'
   /** The ranges on other machines that are open in any scope. */
   readonly allowed?: readonly string[]
@@ -69,7 +71,7 @@ export function guardProblem(): string | undefined {
 export function guardPrefix(role: 'unit' | 'session', relay: Relay | undefined): string[] {
   const script = [
     ...CALLS.map((name) => `sub SYS_${name}() { ${systemCall(name)} }\n`),
-    ...(['system', 'namespace', 'relay', 'guard'] as const).map((name) => SCRIPTS[`network/${name}.pl`]),
+    ...(['system', 'namespace', 'refusals', 'relay', 'guard'] as const).map((name) => SCRIPTS[`network/${name}.pl`]),
   ]
   const settings = {
     role: [relay ? role : 'filter'],
@@ -81,7 +83,7 @@ export function guardPrefix(role: 'unit' | 'session', relay: Relay | undefined):
 }
 
 function relaySettings(relay: Relay): Record<string, readonly string[]> {
-  const { member, node, scope = 'private', ports, allowed = [], proxies = [] } = relay
+  const { member, node, machine = '', scope = 'private', ports, allowed = [], proxies = [] } = relay
   const peers = scope === 'none' ? [] : relay.peers.filter((peer) => peer !== node)
   const { alias, ...patterns } = UPLINK_RULES
   return {
@@ -89,6 +91,7 @@ function relaySettings(relay: Relay): Record<string, readonly string[]> {
     alias: [alias],
     far: FAR_ADDRESSES.map(hexOf),
     member: [member],
+    machine: [machine.replaceAll(/\p{Cc}/gu, ' ')],
     node: [portRegistryName(node)],
     peers: peers.slice(0, PEERS_COUNT_MAX).map(portRegistryName),
     // Without the host's addresses, the unit's servers stay inside its namespace.

@@ -23,6 +23,7 @@ const NAMES = [
   'mark.sh',
   'network/guard.pl',
   'network/namespace.pl',
+  'network/refusals.pl',
   'network/relay.pl',
   'network/system.pl',
   'reap.sh',

@@ -50,11 +50,7 @@ export async function downloadUrl(
     silenceMs: options.silenceMs,
     localAccess: options.isOutsideOnly ? 'deny' : 'allow',
     isLocal: closedEndpoints(options.allowedPrivate),
-    denied: (host) =>
-      new RoostError(
-        'UNIT_FAILED',
-        `${host} ${describeClosed(options.allowedPrivate)}; an isolated unit cannot download from it`,
-      ),
+    denied: (host, endpoint) => new RoostError('UNIT_FAILED', `${host} ${describeClosed(endpoint)}`),
   })
   // Every member can read why a job failed, and a query string often holds a secret.
   const url = publicUrl(remote.url)

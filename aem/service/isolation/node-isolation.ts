@@ -47,11 +47,10 @@ type IsolationHost = Pick<
   'self' | 'dataDir' | 'privateDirs' | 'config' | 'log' | 'isClient' | 'management' | 'chosenNetwork'
 > & {
   readonly trust: Pick<Host['trust'], 'user' | 'members'>
+  readonly nodes?: Pick<Host['nodes'], 'get'>
 }
 
 interface Options {
-  /** Whether the first release created the node. */
-  readonly isUpgraded: boolean
   /** Default: whether this process runs as root. */
   readonly isRoot?: boolean
   /** Returns the GPUs that the node lends. */
@@ -94,7 +93,7 @@ export class NodeIsolation implements OwnerRules {
     this.privatePaths = [...this.#private.keys, ...this.#private.homes, ...keytabDirectoriesOf(keytabs)]
   }
 
-  static async open(host: IsolationHost, options: Options): Promise<NodeIsolation> {
+  static async open(host: IsolationHost, options: Options = {}): Promise<NodeIsolation> {
     const isolation = new NodeIsolation(host, options)
     await isolation.#use(isolation.#file.read() ?? NO_SETTINGS)
     if (host.chosenNetwork) await isolation.change({ type: 'set', enabled: true, network: host.chosenNetwork })
@@ -110,7 +109,7 @@ export class NodeIsolation implements OwnerRules {
 
   /** Whether other members' units are kept from the files of the daemon's user. */
   get confinesOthers(): boolean {
-    return this.#mode === 'on' || (this.#mode === 'legacy' && this.#options.isRoot)
+    return this.#mode === 'on'
   }
 
   /** Records what the back end can do, and returns its capabilities under these rules. */
@@ -158,6 +157,7 @@ export class NodeIsolation implements OwnerRules {
     return {
       member: principalOf(order),
       node: this.#host.self,
+      machine: this.#host.nodes?.get(this.#host.self)?.name,
       peers: order.peers,
       ports: this.#ports(),
       ...(network !== 'private' && { scope: network, allowed: this.#addresses() }),
@@ -384,13 +384,11 @@ export class NodeIsolation implements OwnerRules {
   }
 
   get #mode(): IsolationFacts['mode'] {
-    const enabled = this.#changed.enabled ?? this.#configured.enabled
-    if (enabled === undefined) return this.#options.isUpgraded ? 'legacy' : 'on'
-    return enabled ? 'on' : 'off'
+    return (this.#changed.enabled ?? this.#configured.enabled ?? true) ? 'on' : 'off'
   }
 
   get #network(): IsolationFacts['network'] {
-    return this.#mode === 'on' ? (this.#changed.network ?? this.#configured.network ?? 'private') : 'host'
+    return this.#mode === 'on' ? (this.#changed.network ?? this.#configured.network ?? 'internet') : 'host'
   }
 
   /** Whether other members' units can connect to nothing at all, so that they need no relay. */
@@ -403,8 +401,8 @@ export class NodeIsolation implements OwnerRules {
   }
 
   get #problem(): IsolationFacts['problem'] {
-    const { isolator, relayProblem } = this.#found
-    if (!this.confinesOthers || (this.#mode === 'legacy' && isolator)) return undefined
+    const { relayProblem } = this.#found
+    if (!this.confinesOthers) return undefined
     if (this.#hostProblem !== undefined) return { text: this.#hostProblem, isNetwork: false }
     return (this.#network === 'private' || this.#network === 'internet') && relayProblem !== undefined
       ? { text: relayProblem, isNetwork: true }

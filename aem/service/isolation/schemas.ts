@@ -44,7 +44,7 @@ const problem = z.string().optional().openapi({ description: 'Why it cannot be u
 
 export const isolationReportSchema = z.object({
   state: z.enum(['on', 'off', 'legacy', 'unavailable']).openapi({
-    description: "`legacy` is the behaviour of the first release. With `unavailable`, only the owner's jobs run.",
+    description: "Only releases before 0.5 report `legacy`. With `unavailable`, only the owner's jobs run.",
   }),
   detail: z.string(),
   hint: z.string().optional(),

@@ -5,10 +5,11 @@ import type { z } from 'zod'
 import { bytesOfAddress, isHostOnly, localScopeOf } from '../../../lib/http/index.ts'
 import type { Host, JobNetwork, PluginCheck } from '../../../overlay/contract/index.ts'
 import { asRoostError, BoundedMap, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { hostsIn, unitHostsOf } from '../../execution/index.ts'
+import { hostsIn, unitHostsOf, type BackEnd } from '../../execution/index.ts'
 import { principalOf, type ReachedHosts, type UnitOrder } from '../../protocol/index.ts'
 import { boundedJson } from '../http/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
+import { isEnginePort } from './engine-ports.ts'
 import { HOSTS_COUNT_MAX, listenersSchema, portReplySchema, surveyReplySchema } from './messages.ts'
 import { probe, ProbeListeners, type ReachedHost } from './probe.ts'
 
@@ -103,17 +104,20 @@ export class UnitReach {
 
   /**
    * Checks whether a port at an address belongs to a member's units. Resolves to undefined unless the address is proven to
-   * be that of a node which shares a job with the member's units here. A node can advertise any address.
+   * be that of a node, which may run another job of the member, such as Dask's scheduler. A node can advertise any address.
    */
   readonly findPeerPort = async (member: string, port: number, addressHex: string): Promise<boolean | undefined> => {
     const isSought = (address: string): boolean => bytesOfAddress(address)?.toString('hex') === addressHex
     const mayHaveIt = (host: string | undefined): boolean => host !== undefined && (!isIP(host) || isSought(host))
-    const nodes = this.#ordersOf(member).flatMap((order) => {
+    const peers = this.#ordersOf(member).flatMap((order) => {
       const chosen = unitHostsOf(order, this.hostOf)
       return order.peers.filter((node, index) => [chosen[index], ...this.#advertisedBy(node)].some(mayHaveIt))
     })
+    const others = this.#dependencies.host.nodes
+      .list()
+      .filter(({ id, state }) => state === 'alive' && this.#advertisedBy(id).some(isSought))
     let isOwned: boolean | undefined
-    for (const node of new Set(nodes)) {
+    for (const node of new Set([...peers, ...others.map(({ id }) => id)])) {
       const result = node === this.#dependencies.host.self ? [] : await this.#test(node)
       if (typeof result === 'string' || !result.some(({ address }) => isSought(address))) continue
       isOwned ||= (await this.#ask(node, 'ports', { member, port }, portReplySchema)).isOwned
@@ -121,9 +125,10 @@ export class UnitReach {
     return isOwned
   }
 
-  /** Returns whether a node shares a job with a member's units here. */
-  isPeerOf(member: string, node: PeerId | undefined): boolean {
-    return this.#ordersOf(member).some(({ peers }) => peers.some((peer) => peer === node))
+  /** Answers another node's `findPeerPort`. */
+  async isMembersPort(member: string, port: number, units: Pick<BackEnd, 'ownsPort'>): Promise<boolean> {
+    if (await units.ownsPort?.(member, port)) return true
+    return member === this.#dependencies.host.trust.user && isEnginePort(port)
   }
 
   /** Asks a few nodes whether their units could connect to this node's. */

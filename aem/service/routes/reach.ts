@@ -28,11 +28,11 @@ export const routes = {
     responses: json(surveyReplySchema, 'The addresses that answered, for each node that could be tested'),
   }),
   ports: route('POST /reach/ports', {
-    summary: "Check whether a member's units listen on a port (only between the nodes of one of their jobs)",
+    summary: "Check whether a member's units, or the workflow engines that submit them, listen on a port",
     access,
     audit: { when: 'refused' },
     request: { body: jsonBody(portRequestSchema) },
-    responses: json(portReplySchema, 'Always false for any other node'),
+    responses: json(portReplySchema, "Whether the member's units on other nodes may connect to it"),
   }),
 }
 
@@ -46,8 +46,6 @@ export function reachRoutes({ reach, launcher }: RouteHandlers) {
     })
     .openapi(routes.ports, async (context) => {
       const { member, port } = context.req.valid('json')
-      const isOwned =
-        reach.isPeerOf(member, context.env.caller.peer) && (await launcher.ownsPort?.(member, port)) === true
-      return context.json({ isOwned }, 200)
+      return context.json({ isOwned: await reach.isMembersPort(member, port, launcher) }, 200)
     })
 }

@@ -14,7 +14,7 @@ export async function setIsolation(session: Session, [state]: readonly string[],
   if (state !== undefined && state !== 'on' && state !== 'off')
     throw new RoostError('USAGE', `isolation can be on or off, not ${JSON.stringify(state)}`)
   const network = JOB_NETWORKS.find((name) => name === flags['network'])
-  if (network !== flags['network']) throw new RoostError('USAGE', '--network must be private, internet, host or none')
+  if (network !== flags['network']) throw new RoostError('USAGE', '--network must be internet, private, host or none')
   const proxy = flags['proxy'] as string | boolean | undefined
   // The daemon would refuse it too, but only after the request has reached its audit log.
   if (String(proxy).includes('@'))
@@ -37,6 +37,7 @@ export function describeIsolation({ detail, network }: IsolationReport): string[
   return [
     "other members' jobs are isolated from your files and local services; see `roost node isolation`",
     detail.replace(/^[^;]*; /, ''),
+    ...(network === 'internet' ? ['open a server on your LAN to them with `roost node share ADDRESS:PORT`'] : []),
     ...(network === 'private' ? ['keep them off your LAN and VPN with `roost node isolation --network internet`'] : []),
   ]
 }

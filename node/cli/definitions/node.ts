@@ -42,11 +42,11 @@ export function addNodeCommands(
   node
     .command('isolation')
     .description("show or change how other members' jobs are isolated on this machine")
-    .addHelpText('after', examples('node isolation', 'node isolation on', 'node isolation --network internet --proxy'))
+    .addHelpText('after', examples('node isolation', 'node isolation on', 'node isolation --network private --proxy'))
     .argument('[state]', "on, or off to run them with all rights of the daemon's user")
     .option(
       '--network <kind>',
-      "private (the Internet, LAN and VPN; the default), internet (no LAN or VPN), host (this machine's services too) or none",
+      "internet (no LAN or VPN; the default), private (your LAN and VPN too), host (this machine's services too) or none",
     )
     .option('--proxy [url]', "pass a proxy on to jobs (default: the settings in the daemon's environment)")
     .option('--no-proxy', 'stop passing it on')

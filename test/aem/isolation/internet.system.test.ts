@@ -120,7 +120,7 @@ describe.skipIf(whyNoNamespaces())('with the network setting `internet`', { time
   const all = onPort([...PUBLIC, ...PRIVATE])
   const overBoth = (targets: string[]): string[] => targets.map((target) => `${target} tcp udp`)
 
-  test('a job and its transfers reach only public addresses, although by default it reaches all', async () => {
+  test('a job and its transfers reach only public addresses, although `private` reaches all', async () => {
     expect(await reachedWith({}, all)).toEqual(overBoth(all))
     expect(await reachedWith({ scope: 'internet' }, all)).toEqual(overBoth(onPort(PUBLIC)))
     expect(await linesOf(TRANSFER, '[]', ...all)).toEqual(onPort(PUBLIC))
@@ -145,6 +145,30 @@ except OSError as error: print(error.strerror)`
     expect(lines).toEqual(['Network is unreachable'])
   })
 
+  test('a job is told once about each refused address, up to a limit, but may look up its own address', async () => {
+    const script = `import socket
+own = socket.socket(type=socket.SOCK_DGRAM); own.connect(('10.255.255.255', 1)); print(own.getsockname()[0], flush=True)
+own.connect(('10.1.2.3', 123)); own.send(b'x')
+try: own.recv(1)
+except ConnectionRefusedError: pass
+socket.socket(socket.AF_INET6).connect_ex(('fd00::9', 8000))
+for port in [80, 80, *range(1, 100)]: socket.socket().connect_ex(('10.1.2.3', port))`
+    const relay = { member: 'ana', node: 'node', machine: 'bob-pc', peers: [], ports: [], scope: 'internet' }
+    const words = [JSON.stringify(relay), 'unshare', '--net', PYTHON, '-c', script]
+    const { stdout, stderr } = await promisify(execFile)(
+      ...on(lender, process.execPath, '--input-type=module', '-e', GUARDED, ...words),
+    )
+    expect(stdout).toBe(`${addressOf(lender)}\n`)
+    const refused = ['10.1.2.3:123', '[fd00::9]:8000', ...[80, 1, 2, 3, 4, 5, 6, 7].map((port) => `10.1.2.3:${port}`)]
+    expect(stderr.trim().split('\n')).toEqual([
+      ...refused.map(
+        (one) =>
+          `roost: bob-pc refused this job a connection to ${one}; its owner can open it with \`roost node share ${one}\``,
+      ),
+      'roost: further refused addresses are not listed',
+    ])
+  })
+
   test('`none` leaves only what is shared', async () => {
     const relay = {
       scope: 'none',
@@ -156,13 +180,13 @@ except OSError as error: print(error.strerror)`
     expect(reached).toEqual(overBoth(onPort(['10.1.2.3', '::ffff:10.1.2.3', 'fd00::9', '127.0.0.1'])))
   })
 
-  test('a machine that joins with it keeps transfers off the LAN, and runs a gang once its firewall allows that', async () => {
+  test('a machine that joins with default settings keeps transfers off the LAN, and runs a gang once its firewall allows that', async () => {
     const start = (name: string, host: TestHost): Machine =>
       new Machine({ ROOST_NAME: name, ROOST_LISTEN: addressOf(host), ROOST_PORT: '7400' }, host.through)
     const [alice, bob] = [start('alice-pc', submitter), start('bob-pc', lender)]
     machines.push(alice, bob)
     await alice.up()
-    const joined = await bob.run('join', (await alice.json('invite')).ticket, '--network', 'internet')
+    const joined = await bob.run('join', (await alice.json('invite')).ticket)
     try {
       expect(joined.stderr).toContain('but not your LAN, your VPN')
       expect((await bob.run('node', 'share', `${addressOf(lender)}:8000`)).stderr).toContain('belongs to this machine')
@@ -186,10 +210,27 @@ except OSError as error: print(error.strerror)`
       expect(await fetch('198.51.100.7')).toMatchObject({ state: 'done' })
       expect(await fetch('10.1.2.3')).toMatchObject({
         state: 'failed',
-        reason: expect.stringContaining('private network'),
+        reason: expect.stringContaining('`roost node share 10.1.2.3:8000`'),
       })
       await bob.json('node', 'share', '10.1.2.0/24')
       expect(await fetch('10.1.2.3')).toMatchObject({ state: 'done' })
+
+      // As with Dask, the server is another job, or the engine that submits the workers.
+      const serve = ['-u', '-m', 'http.server']
+      const server = await submit({ run: [PYTHON, ...serve, '7200'], where: 'Name == "alice-pc"' })
+      const { path } = await alice.json('slurm', 'env')
+      const engine = spawn(...on(submitter, 'env', `PATH=${path}`, PYTHON, ...serve, '7201'), { cwd: alice.home })
+      servers.push(engine)
+      await once(engine.stdout, 'data')
+      await until('the server listens', async () => (await alice.run('logs', server)).stdout.includes('Serving'))
+      const connect = `import socket; print([socket.socket().connect_ex(('${addressOf(submitter)}', port)) for port in (7200, 7201, 8000)])`
+      const client = await submit({ run: [PYTHON, '-c', connect], where: 'Name == "bob-pc"' })
+      await endOf(client)
+      expect(await alice.run('logs', client)).toMatchObject({
+        stdout: '[0, 0, 111]\n',
+        stderr: expect.stringContaining(`bob-pc refused this job a connection to ${addressOf(submitter)}:8000;`),
+      })
+      await alice.json('cancel', server)
 
       internet.allowOnly(lender, 'input', 7400)
       const gang = await submit({ run: [PYTHON, '-c', UNIT], nodes: 2 })

@@ -17,7 +17,6 @@ const UNABLE: HostCapabilities = { isolationProblem: 'no namespaces' }
 
 async function open({
   config = {},
-  isUpgraded = false,
   isRoot = false,
   found = ABLE,
   trust = { user: 'owner' } as Pick<Host['trust'], 'user'>,
@@ -25,7 +24,7 @@ async function open({
 } = {}) {
   for (const name of ['private/data/units', 'sets/inner']) mkdirSync(join(base, name), { recursive: true })
   const host = { self: NODE, dataDir: join(base, 'private/data'), config, trust, log: quiet }
-  const isolation = await NodeIsolation.open(host, { isUpgraded, isRoot, gpus: () => [GPU] })
+  const isolation = await NodeIsolation.open(host, { isRoot, gpus: () => [GPU] })
   const confinements = new Confinements(isolation.applyTo(found), { units: () => [], unloaded: () => [] })
   return {
     base,
@@ -49,7 +48,6 @@ test.each([
   [{ config: { users: false } }, "the rights of the daemon's user"],
   [{ config: { isolation: false } }, 'isolation is turned off'],
   [{ config: { users: false }, isRoot: true }, 'run as root'],
-  [{ isUpgraded: true }, 'an earlier release'],
 ])('warns and does not isolate with %j, until a command turns it on for good', async (options, detail) => {
   const { base, isolation, confine } = await open(options)
   expect(confine('other')).toBeUndefined()
@@ -61,17 +59,31 @@ test.each([
   expect(confine('other')).toBeUndefined()
 })
 
-test("a root node of the first release keeps its user ids and the host's network", async () => {
-  const { isolation, confine } = await open({ isUpgraded: true, isRoot: true })
-  expect(confine('other')).toEqual({ hasNetwork: true, user: { uid: 1_900_000_000, gid: 1_900_000_000 } })
-  expect(isolation.report()).toMatchObject({ state: 'legacy', detail: expect.stringContaining('loopback') })
+test('closes the LAN to jobs and their transfers, unless the owner has chosen to open it', async () => {
+  const { base, isolation } = await open()
+  await isolation.change({ type: 'set', enabled: true })
+  await isolation.change({ type: 'address', address: '10.0.5.7:443', isShared: true })
+  const restarted = await open({ base })
+  expect(restarted.confine('other')).toMatchObject({
+    allowedPrivate: ['10.0.5.7:443'],
+    guard: { relay: { scope: 'internet' } },
+  })
+  expect(hasHostNetwork(restarted.confine('owner', { isolate: { network: true } }))).toBe(true)
+  await isolation.change({ type: 'set', network: 'private' })
+  const opened = (await open({ base })).confine('other')
+  expect([opened?.allowedPrivate, opened?.guard?.relay?.scope]).toEqual([undefined, undefined])
 })
+
+test.each([{ isolation: { enabled: false, network: 'none' } }, { users: false, isolation: { network: 'internet' } }])(
+  'refuses a network that %j would not enforce',
+  (config) => expect(open({ config })).rejects.toThrow('has no effect while isolation is off'),
+)
 
 test("a node that cannot isolate runs only its owner's jobs, or none without an owner", async () => {
   const { isolation, confine } = await open({ found: UNABLE })
   expect(confine('owner')).toBeUndefined()
   expect(() => confine('other')).toThrow(/only its owner's jobs.*no namespaces/)
-  expect(isolation.attributes()).toEqual({ OwnerOnly: 'owner', JobNetwork: 'private' })
+  expect(isolation.attributes()).toEqual({ OwnerOnly: 'owner', JobNetwork: 'internet' })
   const ownerless = await open({ found: UNABLE, trust: { user: undefined } })
   expect(() => ownerless.confine('owner')).toThrow('runs no jobs')
 })

@@ -267,12 +267,8 @@ describe.skipIf(NO_OWNERS || whyNoNamespaces())("another member's job", { timeou
     await outputOf(alice.run('cancel', id))
   })
 
-  test('keeps its rights on a node of the first release, until one command ends that', async () => {
-    const script = `test -e ${bob.dataDir}/node.key; echo $?`
-    expect((await bob.run('doctor')).stdout).toMatch(/warning +job rights .*earlier release[^]*roost node isolation on/)
-    expect(await outputOf(run('bob', script))).toBe('0\n')
-    await bob.json('node', 'isolation', 'on')
-    expect(await outputOf(run('bob', script))).toBe('1\n')
+  test('is isolated on a node of the first release too', async () => {
+    expect(await outputOf(run('bob', `test -e ${bob.dataDir}/node.key; echo $?`))).toBe('1\n')
   })
 
   test('runs under a fixed account, or else a pooled one', async () => {

@@ -32,7 +32,7 @@ describe.each(isolators)("with $name, another member's unit", ({ isolator }) => 
     const dataDir = temporaryDirectory()
     const host = { self: NODE, dataDir, config: {}, trust: { user: 'owner' }, log: quiet }
     const images = await Images.open({ root: join(dataDir, 'images'), offered: undefined, isolator })
-    const isolation = await NodeIsolation.open(host, { isUpgraded: false })
+    const isolation = await NodeIsolation.open(host)
     return startLauncher({ capabilities: isolation.applyTo({ isolator, images }) })
   }
 
@@ -114,7 +114,7 @@ until grep -q '^State:.Z' /proc/$!/status; do sleep 0.05; done`
     await using registry = createServer((_, response) => response.end(String(++requestsCount))).listen(0, '127.0.0.1')
     await once(registry, 'listening')
     const container = `docker://127.0.0.1:${(registry.address() as AddressInfo).port}/private@sha256:${'0'.repeat(64)}`
-    await expect(run(await start(), orderFor('true', { container }))).rejects.toThrow('which is a local address')
+    await expect(run(await start(), orderFor('true', { container }))).rejects.toThrow('which is this machine')
     expect(requestsCount).toBe(0)
   })
 })

@@ -109,7 +109,7 @@ test('evicts blobs beyond the limit only after the pull', async () => {
 })
 
 test('does not pull from this machine if local access is denied', async () => {
-  await expect(pullFrom(await serve(blobs), { localAccess: 'deny' })).rejects.toThrow('local address')
+  await expect(pullFrom(await serve(blobs), { localAccess: 'deny' })).rejects.toThrow('is this machine')
 })
 
 test('pulls through a proxy', async () => {

@@ -37,9 +37,10 @@ sub handle_connect {
   connect $socket, pack 'x16';
   return $earlier_error if $earlier_error;
   my $is_remote = is_remote $ip;
-  return unless $is_remote ? is_shared($ip, $port) || is_open($ip, $port) || is_peers_port($ip, $port)
-    : is_shared($ip, $port) ? !is_bound_in_unit($ip, $port)
-    : is_members_port($ip, $port);
+  if ($is_remote) { require_members_port $ip, $port unless is_shared($ip, $port) || is_open($ip, $port) }
+  elsif (is_shared $ip, $port) { return if is_bound_in_unit $ip, $port }
+  elsif (is_members_port $ip, $port) { note_reached $ip, $port }
+  else { return stay_in_unit $ip, $port }
   connect_tcp $socket, $address, $is_remote;
   fcntl($socket, F_GETFL, 0) & NONBLOCK ? EINPROGRESS : undef;
 }
@@ -100,8 +101,11 @@ sub handle_call {
     return handle_bind $socket, $address if $call == SYS_bind;
     return handle_listen $socket if $call == SYS_listen;
   } elsif ($call != SYS_bind && $call != SYS_listen) {
+    if (takes_datagrams $ip, $port) { open_udp $ip, $port }
+    elsif (!is_remote $ip) { return }
+    elsif ($call == SYS_connect) { open_closed_udp $ip, $port, sub { copy_descriptor $process, $arguments[0] } }
     # The route of an earlier connection to that machine would deliver the datagram to the unit itself.
-    if (takes_datagrams $ip, $port) { open_udp $ip, $port } elsif (is_remote $ip) { fail ENETUNREACH }
+    else { refuse ENETUNREACH, $ip, $port }
   }
   return;
 }
@@ -132,7 +136,9 @@ sub relay_until_done {
   for (my $released_at = time; !$is_done; $released_at = time) {
     run_callbacks until $is_done || time != $released_at;
     eval { release_unused };
+    explain_awaited PATIENCE_S;
   }
+  explain_awaited 0;
   discard map { $_->{socket} } values %exposed;
   my $done_at = $sent_at = time;
   run_callbacks while $sending_count && time - $sent_at < DRAIN_IDLE_S && time - $done_at < DRAIN_S_MAX;
@@ -165,12 +171,18 @@ sysread $relay_end, my $descriptor, 4 or exit 126;
 $reports = copy_descriptor $child || $parent, unpack 'i', $descriptor;
 syscall SYS_setsid unless $child;
 syswrite $relay_end, '.';
+open $notes, '>&', STDERR;
 open $_, '+<', '/dev/null' for \*STDIN, \*STDOUT, \*STDERR;
 $SIG{PIPE} = 'IGNORE';
-if ($child) {
-  my $process = open_process $child;
-  on_readable $process, sub { $is_done = 1; discard $process };
-}
+if (my $process = eval { open_process $child || $parent }) {
+  on_readable $process, sub {
+    discard $process;
+    return $is_done = 1 if $child;
+    # A session ends only when its stderr is closed.
+    explain_awaited 0;
+    undef $notes;
+  };
+} else { undef $notes }
 relay_until_done;
 waitpid $child, 0 if $child;
 exit($? & 127 ? 128 + ($? & 127) : $? >> 8);

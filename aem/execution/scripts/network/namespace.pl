@@ -13,12 +13,15 @@ sub ROUTES_MAX() { 4096 }
 
 # The settings from the command line, each a list of words.
 my %settings;
+# The command's stderr, for refusals.pl.
+my $notes;
 my ($factory, $factory_pid, $unit_routing, $host_routing, %routes, @host_ips);
 
 # Runs in a child that enters the namespace, which an unprivileged process could not leave again.
 sub serve_sockets {
   my ($namespace, $requests) = @_;
   discard map { $_->[0] } values %readers;
+  undef $notes;
   # NS_GET_USERNS. Under root, this is the current user namespace.
   syscall SYS_setns, ioctl($namespace, 0xb701, 0) + 0, 0;
   syscall(SYS_setns, fileno $namespace, 0) == 0 or exit;

@@ -118,6 +118,24 @@ sub open_udp {
   udp_socket $server, sub { add_route $ip, $dial->(); stand_in(DATAGRAM, $ip, $port), $forward };
 }
 
+# Lets a UDP socket connect to a closed address, which sends nothing and is how programs find their own. Its first
+# datagram is refused. `$copy_socket` returns the unit's socket.
+sub open_closed_udp {
+  my ($ip, $port, $copy_socket) = @_;
+  my $server = pack_address $ip, $port;
+  start_connect my $outer = host_socket(family_of($ip), DATAGRAM), $server;
+  add_route $ip, $outer;
+  my $refuse = sub {
+    close_udp $server;
+    explain_refusal $ip, $port;
+    # With the stand-in gone, another datagram makes the kernel report ECONNREFUSED.
+    my $socket = $copy_socket->();
+    send $socket, '', MSG_DONTWAIT if pack_address(unpack_address getpeername $socket) eq $server;
+  };
+  close_udp $server if $udp{$server};
+  eval { udp_socket $server, sub { stand_in(DATAGRAM, $ip, $port), $refuse } };
+}
+
 # Connects to a daemon on this machine (../../isolation/port-registry.ts).
 sub dial_daemon {
   my $socket = host_socket AF_UNIX, STREAM;
@@ -148,14 +166,26 @@ sub is_members_port {
   0;
 }
 
-# Checks whether a port on another machine belongs to a unit there. Fails if the machine is one of the job's but the
-# port is not, because programs try again only after a refusal.
-sub is_peers_port {
+# Fails unless a port on another machine belongs to the same member's units there. If the machine is a node, the error
+# is a refusal, because programs try again only after that.
+sub require_members_port {
   my ($ip, $port) = @_;
-  return 0 if !@{ $settings{peers} };
-  my $answer = ask_daemon $settings{node}[0], $port, unpack 'H*', $ip;
-  fail ECONNREFUSED if $answer eq 'no';
-  $answer eq 'yes';
+  my $answer = $settings{scope}[0] eq 'internet' && ask_daemon $settings{node}[0], $port, unpack 'H*', $ip;
+  return note_reached $ip, $port if $answer eq 'yes';
+  refuse ENETUNREACH, $ip, $port if $answer ne 'no';
+  refuse ECONNREFUSED, $ip, $port if !@{ $settings{peers} };
+  await_port $ip, $port;
+  fail ECONNREFUSED;
+}
+
+# Leaves a connection to this machine to the unit's own namespace.
+sub stay_in_unit {
+  my ($ip, $port) = @_;
+  return if is_loopback $ip;
+  if (!grep { $_ eq $ip } @host_ips) { explain_refusal $ip, $port }
+  elsif (is_bound_in_unit $ip, $port) { note_reached $ip, $port }
+  else { await_port $ip, $port }
+  return;
 }
 
 # Returns the host's addresses at which a server of the unit appears. They include loopback only if the job's nodes

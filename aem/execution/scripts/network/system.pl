@@ -10,6 +10,7 @@ sub AF_NETLINK() { 16 }
 sub STREAM() { 1 }
 sub DATAGRAM() { 2 }
 sub NONBLOCK() { 04000 }
+sub MSG_DONTWAIT() { 0x40 }
 sub SOL_SOCKET() { 1 }
 sub SO_REUSEADDR() { 2 }
 sub SO_TYPE() { 3 }

@@ -13,6 +13,7 @@ export async function permittedHostOf(
   const { address } = await lookup(host).catch((cause: unknown) => {
     throw new RoostError('HOST_UNREACHABLE', `cannot resolve ${host}`, { cause })
   })
-  if (!closedEndpoints(allowedPrivate)({ remoteAddress: address, remotePort })) return address
-  throw new RoostError('DENIED', `${host} ${describeClosed(allowedPrivate)}; an isolated unit cannot use it`)
+  const endpoint = { remoteAddress: address, remotePort }
+  if (!closedEndpoints(allowedPrivate)(endpoint)) return address
+  throw new RoostError('DENIED', `${host} ${describeClosed(endpoint)}`)
 }

@@ -32,9 +32,9 @@ export class WebSite implements Site {
       // A remote server must not make the daemon copy a local service's data into a volume that others can read.
       localAccess: isOutsideOnly ? 'deny' : 'if-first',
       isLocal: closedEndpoints(allowedPrivate),
-      denied: (host) =>
+      denied: (host, endpoint) =>
         isOutsideOnly
-          ? new RoostError('DENIED', `${host} ${describeClosed(allowedPrivate)}; an isolated unit cannot use it`)
+          ? new RoostError('DENIED', `${host} ${describeClosed(endpoint)}`)
           : new RoostError('DENIED', `refused a redirect to ${host}, which is the machine that runs the transfer`, {
               hint: 'if this is intended, copy from that URL directly',
             }),
