@@ -65,7 +65,8 @@ describe.skipIf(NO_OWNERS || whyNoNamespaces())("another member's job", { timeou
     }
     makeMinimalRoot(at('images/little'))
     writeFileSync(at('images/little/etc/passwd'), 'root:x:0:0::/root:/bin/sh\n')
-    const config = `plugins: { aem: { cores: 2, lease: 5m, images: ${at('images')} } }`
+    const isolation = `{ addresses: [${addressOf(here)}, '2001:db8::${here.number}'] }`
+    const config = `plugins: { aem: { cores: 2, lease: 5m, images: ${at('images')}, isolation: ${isolation} } }`
     const settings = { ROOST_LISTEN: addressOf(there), OWNERS_TOKEN: 'private' }
     // These two keep their user keys inside a system directory.
     const keysIn = (name: string): string => `user: /usr/src/${name}\n${config}`
