@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { isIP } from 'node:net'
+import { listedRouteTo, type Route } from './route-table.ts'
 
 /**
  * Recognises the addresses of this machine's containers and virtual machines, which only this machine can reach. A job's
@@ -56,12 +57,13 @@ function lookUp(address: string): boolean {
 
 /**
  * Checks whether the route to an address differs from the default one, as for the LAN or a VPN. Without a default route,
- * only the addresses behind a gateway count as ordinary. Without iproute2, all do.
+ * only the addresses behind a gateway count as ordinary.
  */
 export function hasOwnRoute(address: string): boolean {
-  const route = process.platform === 'linux' && isIP(address) ? routeTo(unmapped(address)) : undefined
+  const find = (target: string): Route | undefined => routeTo(target) ?? listedRouteTo(target)
+  const route = process.platform === 'linux' && isIP(address) ? find(unmapped(address)) : undefined
   if (route === undefined) return false
-  const usual = routeTo(FAR_ADDRESSES[isIP(unmapped(address)) === 4 ? 0 : 1])
+  const usual = find(FAR_ADDRESSES[isIP(unmapped(address)) === 4 ? 0 : 1])
   return usual ? usual.device !== route.device || usual.hasGateway !== route.hasGateway : !route.hasGateway
 }
 
@@ -86,7 +88,7 @@ function deviceFor(address: string): string | undefined {
   return routeTo(address)?.device
 }
 
-function routeTo(address: string): { readonly device: string; readonly hasGateway: boolean } | undefined {
+function routeTo(address: string): Route | undefined {
   const [route] = askIp<{ readonly dev?: string }>('route', 'get', address)
   return route?.dev === undefined ? undefined : { device: route.dev, hasGateway: 'gateway' in route || 'via' in route }
 }

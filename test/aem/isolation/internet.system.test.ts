@@ -126,6 +126,13 @@ describe.skipIf(whyNoNamespaces())('with the network setting `internet`', { time
     expect(await linesOf(TRANSFER, '[]', ...all)).toEqual(onPort(PUBLIC))
   })
 
+  test('transfers stay off the VPN without iproute2', async () => {
+    const hide = ['unshare', '-m', 'sh', '-c', 'mount --bind /bin/false "$(command -v ip)" && exec "$@"', 'sh']
+    const command = [process.execPath, '--input-type=module', '-e', TRANSFER, '[]', ...all]
+    const { stdout } = await promisify(execFile)(...on(lender, ...hide, ...command))
+    expect(stdout.trim().split('\n')).toEqual(onPort(PUBLIC))
+  })
+
   test("the allow-list opens its addresses and ports, but never the machine's own services", async () => {
     const allowed = ['10.1.2.3:8000', '[fd00::/8]:8000', '192.0.2.0/24']
     const open = onPort(['10.1.2.3', '::ffff:10.1.2.3', 'fd00::9', '192.0.2.2'])
@@ -203,7 +210,7 @@ for port in [80, 80, *range(1, 100)]: socket.socket().connect_ex(('10.1.2.3', po
         endOf(
           await submit({
             run: 'true',
-            where: 'JobNetwork == "internet"',
+            where: 'JobNetwork == "internet" && Name == "bob-pc"',
             stage: { from: { file: `http://${host}:8000/` } },
           }),
         )
