@@ -1,5 +1,5 @@
 import { PermanentDeliveryError, pipeToCommand, postWebhook } from '../../lib/common/index.ts'
-import { closedEndpoints, describeClosed, type Endpoint } from '../../lib/http/index.ts'
+import { closedEndpoints, describeClosed, type HttpClientOptions } from '../../lib/http/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import { BoundedMap, KeyedMutex, RoostError, Semaphore, type PeerId } from '../../overlay/index.ts'
 import {
@@ -117,7 +117,7 @@ export class NoticeSender {
     // Only the node's owner may post to local addresses. Other members could otherwise reach private services on this
     // machine.
     const localAccess = owner === host.trust.user ? 'allow' : 'deny'
-    const denied = (name: string, endpoint: Endpoint): RoostError =>
+    const denied: HttpClientOptions['denied'] = (name, endpoint) =>
       new RoostError('UNIT_FAILED', `${name} ${describeClosed(endpoint)}`)
     const isLocal = closedEndpoints(this.#dependencies.allowedPrivate?.())
     try {
