@@ -38,10 +38,13 @@ export function servePortRegistry(node: string, findPort: FindPort): Server {
 }
 
 /** Checks that the processes hold every listener on a TCP port, whatever its address. */
-export async function ownsPort(port: number, processes: () => readonly number[]): Promise<boolean> {
+export async function ownsPort(
+  port: number,
+  processes: () => readonly number[] | Promise<readonly number[]>,
+): Promise<boolean> {
   const listeners = await listenersOn(port)
   if (listeners.size === 0) return false
-  for (const pid of processes())
+  for (const pid of await processes())
     for (const descriptor of await readdir(`/proc/${pid}/fd`).catch(() => []))
       listeners.delete(await readlink(`/proc/${pid}/fd/${descriptor}`).catch(() => ''))
   return listeners.size === 0

@@ -120,7 +120,7 @@ export class UnitReach {
     for (const node of new Set([...peers, ...others.map(({ id }) => id)])) {
       const result = node === this.#dependencies.host.self ? [] : await this.#test(node)
       if (typeof result === 'string' || !result.some(({ address }) => isSought(address))) continue
-      isOwned ||= (await this.#ask(node, 'ports', { member, port }, portReplySchema)).isOwned
+      isOwned ||= await this.#isVouchedFor(node, member, port)
     }
     return isOwned
   }
@@ -145,6 +145,16 @@ export class UnitReach {
     const detail = `jobs on ${cut.join(', ')} cannot connect to jobs here, so no multi-node job will span these machines`
     const hint = 'put them on one LAN or VPN, and let the firewall accept TCP from them on all ports above 1023'
     return [{ name: 'multi-node jobs', state: 'warning', detail, hint }]
+  }
+
+  /** Counts silence as a no, which the unit sees as a refused connection and can try again. */
+  async #isVouchedFor(node: PeerId, member: string, port: number): Promise<boolean> {
+    try {
+      return (await this.#ask(node, 'ports', { member, port }, portReplySchema)).isOwned
+    } catch (error) {
+      this.#dependencies.host.log.debug({ node, port, error }, 'a node did not say whose port this is')
+      return false
+    }
   }
 
   #test(node: PeerId): Test['result'] {
