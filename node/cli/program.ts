@@ -408,7 +408,7 @@ function examples(...commands: readonly string[]): string {
 }
 
 function networkOption(): Option {
-  const about = "what other members' jobs can reach; private (the default) includes your LAN and VPN, internet does not"
+  const about = "what other members' jobs can reach; internet (the default) leaves out your LAN and VPN, private does not"
   return new Option('--network <kind>', about).choices(JOB_NETWORKS).conflicts('client')
 }
 
