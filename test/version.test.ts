@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import manifest from '../package.json' with { type: 'json' }
 import { findCommit } from '../scripts/build/commit.ts'
-import { RELEASES } from './compat/release.ts'
+import { DATA_RELEASES } from './compat/release.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
@@ -23,7 +23,7 @@ test.each([
 
 test('the manual lists the commits that the compatibility tests build', () => {
   const rows = read('docs/reference/versions.md').matchAll(/^\| [\d.]+ \| ([0-9a-f]{7,}) \|/gm)
-  expect([...rows].map(([, commit]) => commit)).toEqual(RELEASES)
+  expect([...rows].map(([, commit]) => commit)).toEqual(DATA_RELEASES)
 })
 
 test('a build finds the commit of a checkout and of its archive, but not of a repository around a copy', () => {

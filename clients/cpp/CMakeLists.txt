@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.16)
-project(roost VERSION 0.4.0 DESCRIPTION "Client library for roost grids" LANGUAGES CXX)
+project(roost VERSION 0.5.0 DESCRIPTION "Client library for roost grids" LANGUAGES CXX)
 
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)

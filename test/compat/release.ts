@@ -6,8 +6,11 @@ import { ENTRY } from '../support/entry.ts'
 export const FIRST_RELEASE = '77c296f'
 export const SECOND_RELEASE = '94b8468a'
 export const THIRD_RELEASE = 'fef406eb'
+export const FOURTH_RELEASE = '6b60a371'
 /** The commits that every later commit must stay compatible with, oldest first. */
 export const RELEASES: readonly string[] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE]
+/** The releases whose stored data must open. The interfaces of the last one have not been recorded. */
+export const DATA_RELEASES: readonly string[] = [...RELEASES, FOURTH_RELEASE]
 export const LATEST_RELEASE = RELEASES.at(-1)!
 
 /** The source of each of the package's exports. */

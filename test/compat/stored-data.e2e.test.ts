@@ -12,7 +12,7 @@ import {
   type GridNode,
 } from './grid.ts'
 import type { Check, Format } from './format.ts'
-import { buildRelease, CURRENT, includesCommit, RELEASES, SECOND_RELEASE, THIRD_RELEASE } from './release.ts'
+import { buildRelease, CURRENT, DATA_RELEASES, includesCommit, SECOND_RELEASE, THIRD_RELEASE } from './release.ts'
 import { SECOND_FORMATS } from './second-formats.ts'
 import { THIRD_FORMATS } from './third-formats.ts'
 
@@ -87,7 +87,7 @@ function formatsOf(commit: string): Format[] {
   return sweep(added, [...SECOND_FORMATS, ...THIRD_FORMATS]).filter(({ since }) => includesCommit(commit, since))
 }
 
-describe.each([...RELEASES, ...MILESTONES])('data written by %s', (commit) => {
+describe.each([...DATA_RELEASES, ...MILESTONES])('data written by %s', (commit) => {
   const grid = createGrid()
   const [n1, n2, n3] = grid
   const formats = formatsOf(commit)
@@ -107,7 +107,7 @@ describe.each([...RELEASES, ...MILESTONES])('data written by %s', (commit) => {
       const check = write({ grid, build, cleanUp })
       checks.set(name, check)
       // All at once, these formats' jobs and daemons would starve the grid's elections on a busy host.
-      if (commit === THIRD_RELEASE) await Promise.allSettled([check])
+      if (includesCommit(commit, THIRD_RELEASE)) await Promise.allSettled([check])
     }
     // A format that cannot be written fails its own test.
     await Promise.allSettled(checks.values())

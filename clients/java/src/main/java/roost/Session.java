@@ -23,7 +23,7 @@ import java.util.Map;
  */
 public final class Session {
   /** The release of roost that this SDK belongs to. */
-  public static final String VERSION = "0.4.0";
+  public static final String VERSION = "0.5.0";
 
   private final Endpoint endpoint;
   private volatile boolean usesPort;
