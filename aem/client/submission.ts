@@ -330,14 +330,15 @@ function secretValues(
   given: JobSecrets['variables'] = {},
 ): JobSecrets['variables'] {
   const values = new Map(Object.entries(given))
-  for (const name of names.filter((one) => !values.has(one))) {
-    const value = process.env[name]
-    if (typeof value !== 'string')
-      throw new RoostError('USAGE', `secret ${name} is not set in the environment`, {
-        hint: `export it first, for example with \`read -rs ${name} && export ${name}\``,
-      })
-    values.set(name, value)
+  const unknown = names.filter((one) => !values.has(one))
+  const [unset, ...others] = unknown.filter((name) => typeof process.env[name] !== 'string')
+  if (unset !== undefined) {
+    const more = others.length > 0 ? `, nor ${others.join(', ')}` : ''
+    throw new RoostError('USAGE', `secret ${unset} is not set in the environment${more}`, {
+      hint: `export it first, for example with \`read -rs ${unset} && export ${unset}\``,
+    })
   }
+  for (const name of unknown) values.set(name, process.env[name]!)
   return Object.fromEntries(values)
 }
 

@@ -84,6 +84,11 @@ export class Draft {
     this.#inputs.push(input)
   }
 
+  /** The values that `addSecret` was given. */
+  get secrets(): ReadonlyMap<string, string> {
+    return this.#secrets
+  }
+
   /** Adds a variable whose value stays out of the description. */
   addSecret(name: string, value: string, origin: Origin): void {
     this.append(['secrets'], name, origin)

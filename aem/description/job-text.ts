@@ -49,7 +49,12 @@ export interface ReadOptions extends Invocation {
   /** Arguments for the job's script or program. */
   readonly args?: readonly string[]
   /** For a rerun: the job that it repeats, whose variables take precedence over the submitter's. */
-  readonly original?: Pick<JobDescription, 'env' | 'secrets' | 'run'> | undefined
+  readonly original?: OriginalJob | undefined
+}
+
+export interface OriginalJob extends Pick<JobDescription, 'env' | 'secrets' | 'run'> {
+  /** The values of the secrets that it inherited from its submitter's shell, if they are known. */
+  readonly exported?: Readonly<Record<string, string>> | undefined
 }
 
 /** Reads a file that a job file refers to by relative path. Returns its display name and contents. */

@@ -105,7 +105,7 @@ export function unitEnvironment(
     ...(socketPath !== undefined && { ROOST_SOCKET: socketPath }),
   }
   const complete = withGpuVariables(
-    activate(env, environment && relocated(environment, directory), order.env),
+    activate(env, environment && relocated(environment, directory), { ...secrets?.variables, ...order.env }),
     order,
     confinement,
   )

@@ -17,6 +17,7 @@ import {
   submitDescription,
   withUpdates,
 } from '../../client/index.ts'
+import { recallExported, rememberExported } from '../exported-variables.ts'
 
 /**
  * `roost job checkpoint JOB...`: returns once all checkpoints are stored. If one fails, the command fails and the job keeps
@@ -92,7 +93,9 @@ async function resubmitFromCheckpoint(context: CommandContext, job: Job, from: n
     stage: staged,
     checkpoint: { ...(typeof plan === 'object' && plan), from: `${id}/${chosen.number}` },
   }
-  const submitted = await submitDescription(context, { raw, inputs: [] })
+  const secrets = recallExported(context, id)
+  const submitted = await submitDescription(context, { raw, inputs: [], secrets })
+  await rememberExported(context, submitted.id, secrets)
   context.output.progress(`resuming from checkpoint ${chosen.number} of ${shortId(id)}`)
   context.output.line(submitted.id)
   context.output.document(submitted)

@@ -2,7 +2,14 @@ import { statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { dependencyFields, expectsSlurm, parseSlurmTime, TIME_EXAMPLES, type JobText } from '../../description/index.ts'
+import {
+  dependencyFields,
+  expectsSlurm,
+  parseSlurmTime,
+  TIME_EXAMPLES,
+  type JobText,
+  type ReadOptions,
+} from '../../description/index.ts'
 import {
   ACTIVE_ENVIRONMENT,
   activeReference,
@@ -37,7 +44,7 @@ export async function planFile(
   file: string,
   options: FileOptions,
   known?: ItemList,
-  original?: JobDescription,
+  original?: ReadOptions['original'],
 ): Promise<ReadonlyMap<JobText, Plan>> {
   if (file === '-' && (options.eachLine ?? options.eachRow) === '-')
     throw new RoostError('USAGE', 'the job file and its items cannot both be standard input')
@@ -97,6 +104,7 @@ export async function planFile(
       yes: options.yes,
       fresh: options.fresh,
       secrets: job.secrets,
+      exported: job.secrets,
       typed: job.script
         ? { code: job.script.text, words: args, activates: job.script.activates }
         : typeof run === 'string'

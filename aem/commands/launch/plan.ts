@@ -22,6 +22,7 @@ import {
 } from '../../client/index.ts'
 import type { JobOptions } from '../job-options.ts'
 import { readHistory, writeHistory } from '../history.ts'
+import { rememberExported } from '../exported-variables.ts'
 import { latestRunOf, recordRerun, type Repetition } from '../runs.ts'
 import type { PastJob } from './past-job.ts'
 import { findIfKnown } from './rerun-links.ts'
@@ -38,6 +39,8 @@ export interface Plan extends Submittable {
   /** The path and query to open in a browser, on the job's first forwarded port. */
   readonly page?: string
   readonly repeats?: Repetition
+  /** The secrets that the job inherits from the shell. Unlike others, they are kept for a rerun. */
+  readonly exported?: Plan['secrets']
 }
 
 /** The command line behind a job. It stays on this machine, so that `roost rerun` can read the same files again. */
@@ -57,7 +60,7 @@ export function checked(plan: Plan): Plan {
   const { run, each } = readDescription(plan.raw)
   const columns = each?.columns
   if (columns) commandForRow(run, { columns, cells: columns.map(() => '0'), index: 1 }, each.argumentsCount)
-  else if (each) commandForItem(run, { item: '', index: 1 }, each.argumentsCount)
+  else if (each) commandForItem(run, { item: '0', index: 1 }, each.argumentsCount)
   return plan
 }
 
@@ -94,6 +97,7 @@ export async function submitAndRemember(context: CommandContext, plan: Plan): Pr
   if (plan.recipe) writeHistory(context, submitted.id, { ...plan.recipe, variables })
   else writeHistory(context, `${submitted.id}.signed`, digest)
   if (submitted.leftOut) writeHistory(context, `${submitted.id}.left-out`, submitted.leftOut)
+  await rememberExported(context, submitted.id, plan.exported)
   if (plan.repeats) recordRerun(context, submitted.id, plan.repeats)
   return submitted
 }

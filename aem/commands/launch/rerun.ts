@@ -24,6 +24,7 @@ import {
   shortId,
   type ItemList,
 } from '../../client/index.ts'
+import { recallExported } from '../exported-variables.ts'
 import { learnRerunsOf, withRunLabels } from '../grid-runs.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
 import { withEarlierResults, withoutChangedResults } from '../results/index.ts'
@@ -213,7 +214,8 @@ async function planFromFiles(
   if ('words' in source) return planCommand(source.words, options, items)
   const { file, position, modifiedMs } = source
   // The controller could otherwise put variables such as LD_PRELOAD into a job that this machine signs.
-  const original = variables === variablesDigestOf(past.description) ? past.description : undefined
+  const isVerified = variables === variablesDigestOf(past.description)
+  const original = isVerified ? { ...past.description, exported: recallExported(context, past.id) } : undefined
   if (!original && Object.keys(past.description.env).length > 0)
     context.output.progress(
       `cannot verify the variables of job ${shortId(past.id)}, so exported ones come from this shell`,
@@ -240,8 +242,16 @@ async function planFromGrid(context: CommandContext, past: PastJob, overrides: J
       hint: 'start a new job with `roost run` or `roost submit`',
     })
   const items = await fetchItems(context, past)
+  const remembered = Object.entries(recallExported(context, past.id) ?? {})
+  const kept = remembered.filter(([name]) => !overrides.secret?.includes(name))
+  const exported = kept.length > 0 ? Object.fromEntries(kept) : undefined
+  const { secrets = [], tasks } = past.description
+  if (tasks && remembered.length === 0 && secrets.length > 0)
+    context.output.progress(`the original values of ${secrets.join(', ')} are unknown here`, 'warning')
   return {
     raw: mergeFields(past.raw, jobFieldsOf(overrides)),
+    secrets: exported,
+    exported,
     commit: past.job.commit,
     inputs: await fetchInputs(context, past),
     items: items && itemLabels(items, past.description.each),

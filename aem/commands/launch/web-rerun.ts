@@ -21,6 +21,8 @@ export interface RerunReply {
   /** The new job's description as YAML. */
   readonly text: string
   readonly digest: string
+  /** The secrets whose values the user must enter. */
+  readonly secrets: readonly string[]
   /** The new job's id, if it was submitted. */
   readonly id?: string
 }
@@ -39,12 +41,14 @@ export async function rerunFromPage(context: CommandContext, request: Request): 
   if (typeof planned === 'string') throw new RoostError('CONFLICT', planned, { hint: 'repeat the whole job instead' })
   const text = stringify(planned.plan.raw, { lineWidth: 0 })
   const digest = hash('sha256', text)
-  if (confirmed === undefined) return { text, digest }
+  const { exported = {} } = planned.plan
+  const needed = (past.description.secrets ?? []).filter((name) => !Object.hasOwn(exported, name))
+  if (confirmed === undefined) return { text, digest, secrets: needed }
   if (confirmed !== digest)
     throw new RoostError('CONFLICT', 'the job to repeat has changed since it was shown', {
       hint: 'check it and try again',
     })
-  const given = past.description.secrets && secrets
+  const given = past.description.secrets && { ...exported, ...secrets }
   const submitted = await submitPlan(context, { ...planned.plan, secrets: given, isSelfContained: true })
-  return { text, digest, id: submitted.id }
+  return { text, digest, secrets: needed, id: submitted.id }
 }

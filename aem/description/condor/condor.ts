@@ -144,12 +144,7 @@ function translate(
   for (const request of requests)
     if (request.path[0] === 'where') draft.attempt(() => draft.require(String(request.value), request.origin))
     else draft.set(request.path, request.value, request.origin)
-  if (getenv) {
-    const words = new Set(
-      launches.flatMap(({ command }) => command.flatMap((part) => (typeof part === 'string' ? [] : part.word))),
-    )
-    exportVariables(draft, selectedVariables(getenv.value, options), options, getenv.origin, [...words].join('\n'))
-  }
+  if (getenv) exportVariables(draft, selectedVariables(getenv.value, options), options, getenv.origin)
   stageFiles(launches, draft, options)
   const { table, run } = mergeCommands(
     launches.map(({ command }) => command),

@@ -5,7 +5,7 @@ import { patternOf, quote, shellWord, type Template } from '../shell.ts'
 import { noteActivation, type ActivatedScript } from './activation.ts'
 import { STREAM_NAMES, type Batch } from './batch.ts'
 import { exportVariables } from './exported-variables.ts'
-import { FolderPaths, isLiteral } from './folder-paths.ts'
+import { FolderPaths, isLiteral, MAP_VARIABLE } from './folder-paths.ts'
 import { setLauncher, type ScriptLaunch } from './launcher.ts'
 import { modulesLoadedBy } from './module-loads.ts'
 
@@ -97,6 +97,11 @@ function mapVariables(
     const mapped = paths.map(typeof value === 'string' ? value : '')
     return isLiteral(mapped) ? [] : [`export ${quote(name)}=${shellWord(mapped)}`]
   })
+  const secretCommands = [...draft.secrets].flatMap(([name, value]) => {
+    const occurrences = name in overridden ? [] : paths.occurrencesIn(value)
+    return occurrences.length === 0 ? [] : [`roost_map ${name} ${occurrences.map(quote).join(' ')}`]
+  })
+  if (secretCommands.length > 0) commands.push(MAP_VARIABLE, ...secretCommands)
   if (typeof path !== 'string' || 'PATH' in overridden) return commands
   draft.setDefault(['env'], others)
   // The first entry holds roost's srun and mpirun, which must hide those of an installed Slurm. `env-from` comes next.

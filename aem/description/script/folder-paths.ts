@@ -12,6 +12,16 @@ const NOT_REMOTE = String.raw`(?<!@[\w.-]{1,99}:|\b(?:scp|rsync) .{0,200}\w:)`
 /** A path that continues with `/..` leads out of the directory, so it is left alone. */
 const PATH_END = String.raw`(?!/\.\.(?![\w.-]))(?=$|[/\s"'\x60:,;|&<>)\]}])`
 
+/**
+ * Defines a shell function that maps the directory in a variable. Its arguments are the variable's name, and then each
+ * occurrence of the directory in its value, after `+` to replace it or `-` to keep it.
+ */
+export const MAP_VARIABLE = `roost_map() { roost_name=$1 roost_head=; eval "roost_tail=\\$$1"; shift
+for roost_path; do case $roost_tail in *"\${roost_path#?}"*) ;; *) break ;; esac
+roost_head=$roost_head\${roost_tail%%"\${roost_path#?}"*} roost_tail=\${roost_tail#*"\${roost_path#?}"}
+case $roost_path in +*) roost_head=$roost_head$ROOST_FOLDER ;; *) roost_head=$roost_head\${roost_path#?} ;; esac
+done; export "$roost_name=$roost_head$roost_tail"; }`
+
 /** Translates paths under the directory that is sent with a job into paths under the job's copy. */
 export class FolderPaths {
   readonly #invocation: Invocation
@@ -44,6 +54,16 @@ export class FolderPaths {
     return splitAtNames(text, this.#names)
       .map((piece, index) => (index % 2 ? FOLDER : piece))
       .filter((part) => part !== '')
+  }
+
+  /** Returns the arguments with which `MAP_VARIABLE` maps a value as `map` does. They reveal nothing else of it. */
+  occurrencesIn(value: string): string[] {
+    const pieces = splitAtNames(value, this.#names)
+    return pieces.flatMap((name, index) => {
+      if (index % 2 === 0) return []
+      const keptCount = pieces[index - 1]!.split(name).length - 1
+      return [...Array.from({ length: keptCount }, () => `-${name}`), `+${name}`]
+    })
   }
 
   /** Splits a script so that its odd pieces name the directory, perhaps with `~`, `$HOME` or `$USER`. */

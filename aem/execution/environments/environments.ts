@@ -194,14 +194,14 @@ export class Environments {
 
 /**
  * Returns the cache key. A build can produce anything, so it serves only its own member, and one that ran isolated never
- * serves a unit that does not. The values of secrets are left out, because the key is stored.
+ * serves a unit that does not. Secrets count like other variables, because a batch script gets its settings that way.
  */
 function keyOf(unit: Unit, { file, sha256, variables }: EnvFrom): string {
-  const { order, confinement } = unit
+  const { order, secrets, confinement } = unit
   // A build that saw no GPU may have chosen packages that cannot use one.
   const vendors = new Set(isolatedGpusOf(unit).map(({ vendor }) => vendor))
   const system = confinement ? (confinement.image?.root ?? 'isolated') : 'host'
-  const settings = jobSettings(order.env, variables)
+  const settings = jobSettings({ ...secrets?.variables, ...order.env }, variables)
   return hash(
     'sha256',
     JSON.stringify([trustDomainOf(order), system, environmentKindOf(file), sha256, settings, ...vendors]),

@@ -12,11 +12,6 @@ export function exportsOf(variables: Variables, quote: (text: string) => string 
   return commands.filter(Boolean).join('; ') || ':'
 }
 
-/** Quotes text from a unit as one shell word that restores its secrets (`hide_secrets` in scripts/tasks/spool.sh). */
-export function quotedWithSecrets(text: string): string {
-  return quoted(text).replaceAll(/<(ROOST_SECRET_\w+)>/g, (_, name: string) => `'"$${name}"'`)
-}
-
 /** Returns a shell command that prints these lines. */
 export function printLines(lines: readonly string[], stream: 'stdout' | 'stderr'): string {
   if (lines.length === 0) return ':'

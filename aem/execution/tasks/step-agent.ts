@@ -18,6 +18,7 @@ import { UnitLink } from './unit-link.ts'
 interface AgentDependencies {
   readonly order: UnitOrder
   readonly directory: UnitDirectory
+  readonly secrets?: Readonly<Record<string, string>> | undefined
   readonly spoolPath: string
   readonly send: SendToUnit
   /** Stops the unit's job and queues it again. */
@@ -63,6 +64,7 @@ export class StepAgent {
     this.#tools = new ToolServer({
       order,
       directory,
+      secrets: dependencies.secrets,
       spool: this.#spool,
       queue: this.#queue,
       requeue: dependencies.requeue,

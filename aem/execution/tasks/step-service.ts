@@ -31,7 +31,19 @@ export class StepService {
     const ended = AbortSignal.any([ending.signal, this.#closing.signal])
     const spoolPath = spoolPathsOf(directory, confinement).outside
     const requeue = (): Promise<void> => this.#requeue(order.unitId)
-    const agent = new StepAgent({ order, directory, spoolPath, send: this.#send, requeue, log: this.#log, ended })
+    const secrets = Object.fromEntries(
+      Object.entries(unit.secrets?.variables ?? {}).map(([name, value]) => [name, order.env[name] ?? value]),
+    )
+    const agent = new StepAgent({
+      order,
+      directory,
+      secrets,
+      spoolPath,
+      send: this.#send,
+      requeue,
+      log: this.#log,
+      ended,
+    })
     await agent.start()
     this.#agents.set(order.unitId, agent)
     void unit.ended.promise.finally(() => {

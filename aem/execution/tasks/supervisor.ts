@@ -58,9 +58,11 @@ export function supervise(unit: Unit, launch: Launch, options: SupervisorOptions
   }
   const tools = new Tools(unit, directory, shell, options)
   const isHolder = tasks !== undefined && order.index > 0
+  // Only their names are used: roost's defaults give way to a secret as to any other variable.
+  const withSecrets = { ...order, env: { ...unit.secrets?.variables, ...order.env } }
   const setup = [
     ...(tasks || modules ? moduleSetup(order, tools) : []),
-    ...(tasks ? taskSetup(order, directory, tools, options) : []),
+    ...(tasks ? taskSetup(withSecrets, directory, tools, options) : []),
   ]
   if (setup.length > 0) tools.writeProgram(SESSION_PROGRAM, [...setup, 'exec "$@"'])
   const supervisor = tools.writeProgram('supervisor', [

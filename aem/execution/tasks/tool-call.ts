@@ -1,4 +1,5 @@
 import { RoostError } from '../../../overlay/index.ts'
+import type { HiddenSecrets } from './hidden-secrets.ts'
 
 /** The limit on a call's arguments and environment. Linux allows a program 2 MiB by default. */
 export const CALL_BYTES_MAX = 2 * 1024 ** 2
@@ -16,10 +17,10 @@ export interface ToolCall {
   readonly env: Environment
 }
 
-export function parseToolCall(bytes: Buffer): ToolCall {
+export function parseToolCall(bytes: Buffer, secrets: HiddenSecrets): ToolCall {
   if (bytes.length >= CALL_BYTES_MAX)
     throw new RoostError('USAGE', `the arguments and the environment exceed ${CALL_BYTES_MAX} bytes`)
-  const [cwd = '', umask = '', input, count, ...rest] = bytes.toString('latin1').split('\0')
+  const [cwd = '', umask = '', input, count, ...rest] = secrets.reveal(bytes.toString('latin1')).split('\0')
   const [tool = '', ...words] = rest.splice(0, Number(count))
   return { tool, words, cwd, umask, hasInput: input !== 'none', env: parseEnvironment(rest) }
 }

@@ -2,6 +2,7 @@ import { realpathSync } from 'node:fs'
 import { Mutex, RoostError } from '../../../overlay/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
+import { HiddenSecrets } from './hidden-secrets.ts'
 import type { AskUnit } from './messages.ts'
 import { scontrol } from './scontrol.ts'
 import { asBytes, printLines } from './shell-text.ts'
@@ -16,6 +17,7 @@ import { shortTmpOf } from '../short-tmp.ts'
 interface ToolServerDependencies {
   readonly order: UnitOrder
   readonly directory: UnitDirectory
+  readonly secrets: Readonly<Record<string, string>> | undefined
   readonly spool: Spool
   readonly queue: StepQueue
   readonly requeue: () => Promise<void>
@@ -45,13 +47,15 @@ export class ToolServer {
   async answer(id: string, request: Buffer): Promise<string> {
     let call: ToolCall | undefined
     try {
-      call = parseToolCall(request)
+      const secrets = new HiddenSecrets(this.#dependencies.secrets)
+      call = parseToolCall(request, secrets)
       if (call.tool === 'collect') return printLines(await this.#collect(call.words), 'stderr')
       const initial = this.#dependencies.spool.read('environment', 0, CALL_BYTES_MAX)
-      const initialEnv = parseEnvironment(initial?.toString('latin1').split('\0') ?? [])
+      const initialText = new HiddenSecrets(this.#dependencies.secrets).reveal(initial?.toString('latin1') ?? '')
+      const initialEnv = parseEnvironment(initialText.split('\0'))
       if (call.tool === 'scontrol')
         return printLines(await scontrol(call, initialEnv, this.#dependencies.requeue), 'stdout')
-      return await this.#srun(id, call, initialEnv)
+      return await this.#srun(id, call, initialEnv, secrets)
     } catch (thrown) {
       // The reply is written one byte per character, which could turn a wider character into a quote.
       const message = (thrown as Error).message.replaceAll(/[\u0100-\uffff]+/g, asBytes)
@@ -59,7 +63,7 @@ export class ToolServer {
     }
   }
 
-  async #srun(id: string, call: ToolCall, initialEnv: Environment): Promise<string> {
+  async #srun(id: string, call: ToolCall, initialEnv: Environment, secrets: HiddenSecrets): Promise<string> {
     const { order, spool, queue, unitAt } = this.#dependencies
     const nodeNames = (initialEnv.get('SLURM_JOB_NODELIST') ?? '').split(',').slice(0, order.count)
     const asked = readStep(call, nodeNames)
@@ -69,7 +73,7 @@ export class ToolServer {
     const grant = await queue.admit(id, step, nodes)
     if (!spool.stat(id)) throw new RoostError('CANCELLED', 'srun has exited')
     const graceS = Math.ceil((order.graceMs ?? GRACE_MS) / 1_000)
-    const origin = { index: order.index, initialEnv, directories: this.#directories(), graceS }
+    const origin = { index: order.index, initialEnv, secrets, directories: this.#directories(), graceS }
     const scripts = new StepScripts({ ...step, ...grant, nodeNames, nodes }, origin)
     const main = scripts.main()
     const remote = scripts.remoteShares.map((share) => ({ node: share.node, script: scripts.remote(share) }))

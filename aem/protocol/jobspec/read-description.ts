@@ -34,7 +34,7 @@ export function readDescription(value: unknown): JobDescription {
   if (secrets && checkpoint?.tool !== undefined)
     throw malformedJob(
       ['secrets'],
-      `${checkpoint.tool} would save the secrets to disk; use \`checkpoint: true\` instead`,
+      `${checkpoint.tool} would save the secrets to disk; use \`checkpoint: true\` instead, or give a batch script \`--export=NONE\` and \`--env\``,
     )
   if (/[\n\r]/.test(description.name)) throw malformedJob(['name'], 'the name must be a single line')
   return description

@@ -77,7 +77,7 @@ test('jobs with different requests form separate arrays, indexed by process numb
     { cores: 2, memoryBytes: 2 ** 29, gpus: { count: 1 }, array: { indexes: '0-1' } },
     { memoryBytes: 2 ** 31, array: { indexes: '2-3' } },
   ])
-  expect(jobs[0]?.description.env).toEqual({ MODE: 'fast' })
+  expect(jobs[0]?.secrets).toEqual({ MODE: 'fast' })
 })
 
 test("requirements use HTCondor's names and units", () => {

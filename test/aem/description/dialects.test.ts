@@ -143,8 +143,7 @@ test('accepts a script without an interpreter line or with CRLF, and finds its m
 })
 
 test("exports the submitter's variables only if the batch system would", () => {
-  const sent = (directive: string): unknown =>
-    read(script(directive), { env: { MODE: 'fast' } }).description.env['MODE']
+  const sent = (directive: string): unknown => read(script(directive), { env: { MODE: 'fast' } }).secrets?.['MODE']
   expect(['#PBS -V', '#$ -cwd -v MODE', '#BSUB -n 1'].map(sent)).toEqual(['fast', 'fast', 'fast'])
   expect(['#PBS -N a', '#BSUB -env none', '#BSUB -env "all, ~MODE"'].map(sent)).toEqual([
     undefined,

@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../execution/fixture.ts'
  * sandbox.
  */
 export function runText(
-  { description }: JobText,
+  { description, secrets }: JobText,
   { env = {}, inputs = {} }: { env?: Readonly<Record<string, string>>; inputs?: Readonly<Record<string, string>> } = {},
 ): { stdout: string; sandbox: string } {
   const root = temporaryDirectory()
@@ -31,6 +31,7 @@ export function runText(
       PATH: process.env['PATH'],
       HOME: sandbox,
       TMPDIR: tmp,
+      ...secrets,
       ...description.env,
       ROOST_SANDBOX: sandbox,
       ROOST_FOLDER: sandbox,

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
@@ -126,66 +127,45 @@ test.each([
 })
 
 describe('exported variables', () => {
-  const env = {
-    SEED: '7',
-    HF_TOKEN: 'hidden1',
-    DB: 'pg://u:hidden2@host',
-    CODE: 'hidden3',
-    DISPLAY: ':0',
-    SSL_CERT_FILE: '/ca',
-  }
-
-  test('leave out credentials, secrets and the session', () => {
+  test('all travel as secrets, apart from harmless settings and those of the session', () => {
+    const names = 'HIGH_PASS PGPW TEMP PROMPT HOST SSH_KEY QT_QPA_PLATFORM NPM_TOKEN _JAVA_OPTIONS user'.split(' ')
+    const inherited = Object.fromEntries(names.map((name) => [name, 'hidden']))
+    const plain = { OMP_NUM_THREADS: '2', LC_ALL: 'C' }
+    const session = { DISPLAY: ':0', HOME: '/home/u', SSL_CERT_FILE: '/ca', LANG: 'de_DE.UTF-8', ROOST_TOKEN: 't' }
+    const env = { ...inherited, ...plain, ...session, CODE: 'read again' }
     const job = read('-t 1', { env, overrides: { secrets: ['CODE'] } })
-    expect(job.description.env).toEqual({ SEED: '7' })
-    expect(job.remarks).toEqual(['exporting 1 variable: SEED', expect.stringContaining('DB, HF_TOKEN')])
-  })
-
-  test.each([
-    'echo $NAME',
-    'echo "${NAME:-none}"',
-    'echo $((1 + NAME))',
-    'printenv NAME',
-    `python3 -c 'import os; os.environ["NAME"]'`,
-    `python3 -c "import os; os.environ.get('NAME')"`,
-    `Rscript -e 'Sys.getenv("NAME")'`,
-    `perl -e 'print $ENV{NAME}'`,
-    'node -p process.env.NAME',
-  ])('include what the script reads with %s', (line) => {
-    const given = { KEY: 'hidden1', PASS: 'hidden2', DB: env.DB, TEMP: '300', PROMPT: 'a cat', lines: '5' }
-    const body = Object.keys(given).map((name) => line.replace('NAME', name))
-    const job = read('-t 1', { env: { ...given, HF_TOKEN: 'hidden3' } }, body.join('\n'))
-    expect(job.secrets).toEqual({ KEY: 'hidden1', PASS: 'hidden2', DB: env.DB })
-    expect(job.description.env).toEqual({ TEMP: '300', PROMPT: 'a cat', lines: '5' })
+    expect(job.secrets).toEqual(inherited)
+    expect(job.description.env).toEqual(plain)
+    expect(job.remarks).toEqual([expect.stringContaining('exporting 12 variables: HIGH_PASS, HOST, ')])
     expect(JSON.stringify(job.raw)).not.toContain('hidden')
   })
 
-  test('leave out what the script only mentions, and what the node sets', () => {
-    const body = '# needs no $HF_TOKEN\nunset HF_TOKEN; echo DB $DB_NAME $HOME $DISPLAY'
-    const job = read('-t 1', { env: { ...env, HOME: '/home/u' } }, body)
-    expect(job.secrets ?? {}).toEqual({})
-    expect(job.description.env).toEqual({ SEED: '7', CODE: 'hidden3' })
+  test('are secrets if they are named, unless the script spells out the value', () => {
+    const job = read('-t 1', { env: { A: 'hidden1', DISPLAY: ':0' }, sbatch: ['--export=A,DISPLAY,B=hidden2'] })
+    expect(job.secrets).toEqual({ A: 'hidden1', DISPLAY: ':0', B: 'hidden2' })
+    expect(read('--export=B=2', { env: {} }).description.env).toMatchObject({ B: '2' })
   })
 
-  test('are judged by value as well as by name', () => {
-    const plain = { SESSION: 'ses-01', SORT_KEY: 'name', PASS: '2', USE_AUTH: 'false' }
-    const secret = { DB_PASS: 'hunter2', API_KEY: 'abc', PIN: '1234', SESSION_NAME: 'x'.repeat(16) }
-    expect(read('-t 1', { env: { ...plain, ...secret } }).description.env).toEqual(plain)
+  test.each(['sh', 'bash'])('name the copy of the folder under %s, without appearing in the command', (shell) => {
+    const env = { OPTIONS: '--in /w/p/a --old /w/p2 --key hidden /w/p', PATH: '/usr/bin:/bin' }
+    const job = read('-t 1', { env, directory: '/w/p' })
+    const [, , command = ''] = job.description.run
+    expect(command).not.toContain('hidden')
+    const mapping = command.slice(0, command.indexOf('\nPATH='))
+    const printed = execFileSync(shell, ['-c', `${mapping}\nprintenv OPTIONS`], { env: { ...env, ROOST_FOLDER: '/c' } })
+    expect(String(printed)).toBe('--in /c/a --old /w/p2 --key hidden /c\n')
   })
 
   test.each([[[]], [['--export=SEED,LR,NEW']]])("keep the original job's values in a rerun with %j", (sbatch) => {
-    const original = read('-t 1', { env: { SEED: '7', LR: '0.1' }, sbatch }).description
-    const job = read('-t 1', { env: { SEED: '8', NEW: '1' }, sbatch, original })
-    expect(job.description.env).toMatchObject({ SEED: '7', LR: '0.1', NEW: '1' })
+    const first = read('-t 1', { env: { SEED: '7', LR: '0.1' }, sbatch })
+    const rerun = { env: { SEED: '8', NEW: '1' }, sbatch, original: { ...first.description, exported: first.secrets } }
+    const job = read('-t 1', rerun)
+    expect(job.secrets).toEqual({ SEED: '7', LR: '0.1', NEW: '1' })
     expect(job.notes).toEqual([expect.stringContaining("job's SEED, not"), expect.stringContaining('exporting NEW,')])
-    const overridden = read('-t 1', {
-      env: { SEED: '8', NEW: '1' },
-      sbatch,
-      original,
-      overrides: { env: { SEED: '9' } },
-    })
-    expect(overridden.description.env).toMatchObject({ SEED: '9', LR: '0.1' })
+    const overridden = read('-t 1', { ...rerun, overrides: { env: { SEED: '9' } } })
+    expect({ ...overridden.secrets, ...overridden.description.env }).toMatchObject({ SEED: '9', LR: '0.1' })
     expect(overridden.notes.join()).not.toContain('SEED')
+    expect(() => read('-t 1', { ...rerun, original: first.description })).toThrow('got LR as a secret')
   })
 
   test('give way to an edited directive in a rerun', () => {
@@ -203,18 +183,11 @@ describe('exported variables', () => {
     [[], 'echo $HF_TOKEN'],
     [['--export=HF_TOKEN'], 'true'],
   ])('need the secrets again in a rerun with %j', (sbatch, body) => {
-    const original = read('-t 1', { env, sbatch }, body).description
+    const original = read('-t 1', { env: { HF_TOKEN: 'hidden' }, sbatch }, body).description
     const rerun = (options: ReadOptions): JobText => read('-t 1', { env: {}, sbatch, original, ...options }, body)
     expect(() => rerun({})).toThrow('got HF_TOKEN as a secret')
     expect(rerun({ env: { HF_TOKEN: 'renewed' } }).secrets).toEqual({ HF_TOKEN: 'renewed' })
     expect(rerun({ overrides: { env: { HF_TOKEN: '' } } }).description.secrets).toBeUndefined()
-  })
-
-  test('send a named credential as a secret', () => {
-    const job = read('-t 1', { env, sbatch: ['--export=HF_TOKEN,A=1,API_KEY=hidden4'] })
-    expect(job.secrets).toEqual({ HF_TOKEN: 'hidden1', API_KEY: 'hidden4' })
-    expect(job.description.env).toEqual({ A: '1', SLURM_EXPORT_ENV: 'HF_TOKEN,A,API_KEY' })
-    expect(JSON.stringify(job.raw)).not.toContain('hidden')
   })
 })
 

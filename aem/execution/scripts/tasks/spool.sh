@@ -8,6 +8,10 @@ keep_secrets() {
 # Replaces the secrets in `_text` with references. Short values and paths could match by chance, so they are replaced
 # only in their own variable. Argument: the name of the variable that the text is from, if any.
 hide_secrets() {
+  # A batch script has dozens of secrets, and most variables are one of them or too short to hold one.
+  eval "_value=\${ROOST_SECRET_$1-}"
+  if [ "$_value" ] && [ "$_text" = "$_value" ]; then _text="<ROOST_SECRET_$1>" && return; fi
+  [ "$_value" ] || [ ${#_text} -ge 8 ] || return 0
   for _name in $_secrets; do
     eval "_value=\$ROOST_SECRET_$_name"
     case $_value in '') continue ;; [!/]???????*) ;; *) [ "$_name" = "$1" ] || continue ;; esac

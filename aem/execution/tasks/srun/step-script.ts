@@ -1,7 +1,8 @@
 import { posix } from 'node:path'
 import { slurmSeconds } from '../../../description/index.ts'
 import { quoted } from '../../system/index.ts'
-import { exportsOf, quotedWithSecrets } from '../shell-text.ts'
+import type { HiddenSecrets } from '../hidden-secrets.ts'
+import { exportsOf } from '../shell-text.ts'
 import type { Environment } from '../tool-call.ts'
 import type { Share } from './layout.ts'
 import { usageError } from '../../../slurm/index.ts'
@@ -21,6 +22,7 @@ import { TaskStreams } from './task-streams.ts'
 interface Origin {
   readonly index: number
   readonly initialEnv: Environment
+  readonly secrets: HiddenSecrets
   /** The unit's own directories, with the variable that names each one on every node. */
   readonly directories: ReadonlyMap<string, string>
   readonly graceS: number
@@ -181,7 +183,7 @@ export class StepScripts {
       const pieces = splitAtDirectory(text, path)
       if (pieces.length > 1) return pieces.map(this.#quote).join(`"$${variable}"`)
     }
-    return quotedWithSecrets(text)
+    return this.#origin.secrets.quote(text)
   }
 }
 

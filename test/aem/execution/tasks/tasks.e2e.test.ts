@@ -62,6 +62,15 @@ test('a session has srun and the variables of its job, and a finished job counts
   expect((await listed(id)).unitsCount).toBe(2)
 })
 
+test('inherited variables work as options of srun, and a rerun gets the same values', async () => {
+  const script = `srun --time=$LIMIT sh -c 'echo "$0 $1" >>"$FLAGS/inherited"' "$SWEEP" "$LEARNING_RATE"`
+  const variables = '--export=LIMIT=00:05:00,LEARNING_RATE=0.0000125,SWEEP=LEARNING_RATE'
+  const id = (await submit('--wait', `${variables},FLAGS=${flags}`, '--wrap', script)).stdout.trim()
+  expect((await first.run('rerun', '--same', id)).status).toBe(0)
+  expect(readFileSync(join(flags, 'inherited'), 'utf8')).toBe('LEARNING_RATE 0.0000125\n'.repeat(2))
+  expect((await first.run('show', '--json', id)).stdout).not.toContain('0.0000125')
+})
+
 test('a script can rely on common site conventions, and a missing program is reported', async () => {
   const script = 'absent-solver; set -eu; . "$(printenv HOME)/.bashrc"; cd "$SLURM_TMPDIR"; sacct; seff $SLURM_JOB_ID'
   const { status, stdout, stderr } = await submit('--wait', '--array=7', '--wrap', script)

@@ -46,7 +46,7 @@ export function RerunDialog({ job, onClose }: { readonly job: Job; readonly onCl
         />
       )}
       {job.description?.after && <Checkbox label="Wait for its dependencies" value={deps} onChange={setDeps} />}
-      {job.description?.secrets?.map((name) => (
+      {preview.data?.secrets.map((name) => (
         <TextField
           key={name}
           label={`Secret ${name}`}
