@@ -30,8 +30,13 @@ function folderWith(files: Readonly<Record<string, string | Uint8Array>>): strin
 }
 
 function outputOf({ run, env }: { run: string | readonly string[]; env: object }): string {
-  const [program = '', ...args] = typeof run === 'string' ? ['sh', '-c', run] : run
-  return execFileSync(program, args, { env: { ...process.env, ...env }, encoding: 'utf8', cwd: folderWith({}) })
+  const [program = '', ...args] = typeof run === 'string' ? ['bash', '-c', run] : run
+  return execFileSync(program, args, {
+    env: { ...process.env, ...env },
+    encoding: 'utf8',
+    cwd: folderWith({}),
+    stdio: ['ignore'],
+  })
 }
 
 /** Returns a context that collects notes, and whose daemon is `fetch`. */
@@ -69,6 +74,89 @@ describe('placeholders', () => {
 
   test('are required in a pipeline', () => {
     expect(() => commandForItem('fit | tee log', { item, index: 1 })).toThrow('write {}')
+  })
+})
+
+describe('an item that would be evaluated', () => {
+  const attack = 'x[$(echo ran >&2)]'
+
+  test.each([
+    'echo $(( {} + 1 ))',
+    'echo "$(( ({} + 1) * 1 ))"',
+    'echo $[{} + 1]',
+    '[[ {} -gt 1 ]] && echo 8',
+    '[[ a && 9 -gt "{}" ]] && echo 8',
+    '(( n = {} + 1 )); echo $n',
+    'for ((i = 0; i <= {}; i++)); do :; done; echo $i',
+    'let n={}+1; echo $n',
+    "let 'n = {} + 1'; echo $n",
+    'a=(1 2 3 4 5 6 7 8); echo ${a[{}]}',
+    'a[{}]=8; echo ${a[7]}',
+    's=12345678; echo ${s:{}}',
+    'declare -i n={}+1; echo $n',
+    'declare -i n; n={}; n+=1; echo $n',
+    'n={}; echo $((n + 1))',
+    'n="{}"; m=$n; echo $((1 + $m))',
+    'echo $((ROOST_ITEM + 1))',
+    "bash -c 'echo $(( {} + 1 ))'",
+  ])('must be a whole number in %s', (code) => {
+    for (const run of [code, ['bash', '-c', code]]) {
+      expect(outputOf(commandForItem(run, { item: '7', index: 1 }))).toBe('8\n')
+      for (const item of [attack, 'PATH', '1+1', '0.5'])
+        expect(() => commandForItem(run, { item, index: 2 })).toThrow('item 2')
+    }
+    const row = code.replace('{}', '{n}').replace('ROOST_ITEM', 'ROOST_ITEM_N')
+    expect(outputOf(commandForRow(row, { columns: ['n'], cells: ['7'], index: 1 }))).toBe('8\n')
+    expect(() => commandForRow(row, { columns: ['n'], cells: ['a'], index: 2 })).toThrow('not a whole number in row 2')
+  })
+
+  test('is decimal in arithmetic, also under sh', () => {
+    expect(outputOf(commandForItem(['sh', '-c', 'echo $(( {} + 1 )) {}'], { item: '010', index: 1 }))).toBe('11 010\n')
+  })
+
+  test('must be a whole number as a parameter of arithmetic', () => {
+    const run = ['bash', '-c', 'echo $(($1 + 1))', 'bash']
+    expect(outputOf(commandForItem(run, { item: '7', index: 1 }))).toBe('8\n')
+    expect(() => commandForItem(run, { item: 'a', index: 1 })).toThrow('not a whole number')
+  })
+
+  test.each([
+    ['echo $(( $(echo {}) ))'],
+    ['read n <<<{}; echo $((n))'],
+    ['f() { [[ $1 -gt 1 ]]; }; f {}'],
+    ['printf -v {} a'],
+    [['bash', 'count', '{}']],
+  ])('cannot bring a command into %j', (run) => {
+    expect(() => commandForItem(run, { item: attack, index: 1 })).toThrow('has a command inside')
+  })
+
+  test.each([
+    ['eval echo {}'],
+    ["sh -c 'echo {}'"],
+    [`sh -c "echo '{}'"`],
+    ['ssh host cat'],
+    [['python3', '-c', 'print("{}")']],
+    [['perl', '-e', 'print {}']],
+  ])('must be harmless in the code of %j', (run) => {
+    expect(() => commandForItem(run, { item: 'data/a-1.csv', index: 1 })).not.toThrow()
+    expect(() => commandForItem(run, { item: `a'";reboot`, index: 1 })).toThrow('code that another program runs')
+  })
+
+  test.each([
+    'echo {}',
+    'n=$(echo {} | wc -c); : $((n + $(echo {} | wc -l))); echo {}',
+    ': $((1 + 2)); [[ {} == a && 1 -gt 2 ]]; echo "${u:-{}}"',
+    'declare -A m; m[{}]=1; echo "${!m[@]}"',
+    'n={}; : $((${#n} + 1)); echo "$n"',
+    `sh -c 'echo "$0"' {}`,
+    `sh -c 'echo "{}"'`,
+    'echo let {} | cut -c5-',
+  ])('stays text in %s', (run) => {
+    expect(outputOf(commandForItem(run, { item: 'a (1).csv', index: 1 }))).toBe('a (1).csv\n')
+  })
+
+  test('stays text if nothing evaluates it', () => {
+    expect(outputOf(commandForItem('echo {}', { item: attack, index: 1 }))).toBe(`${attack}\n`)
   })
 })
 

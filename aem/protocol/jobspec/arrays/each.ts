@@ -37,7 +37,7 @@ export const COLUMNS_COUNT_MAX = 256
 export const COLUMN_CHARS_MAX = 200
 
 /** The `run` of a job whose items are commands. */
-const RUN_ITEM = 'eval "$ROOST_ITEM"'
+export const RUN_ITEM = 'eval "$ROOST_ITEM"'
 const SOURCE_CHARS_MAX = 4_096
 
 export const itemsOrder: Shape<ItemsOrder> = shape.record({

@@ -1,6 +1,8 @@
-import { nearest } from '../../../../overlay/index.ts'
+import { BoundedMap, nearest } from '../../../../overlay/index.ts'
 import { malformedJob } from '../fields/index.ts'
-import { quotingOf, takesMoreWords, type Quoting } from './shell-text.ts'
+import { RUN_ITEM } from './each.ts'
+import { mayRunCommand, ShellCode, useInArgument, type Use } from './item-uses.ts'
+import { takesMoreWords, type Quoting } from './shell-text.ts'
 
 type Run = string | readonly string[]
 
@@ -28,9 +30,81 @@ const MODIFIER = /(?:\/\/|\/\.|\/|\.)$/
 const NAME = /^(?!(?:print|next|exit)$)(?:\p{L}[\p{L}\p{N}_-]*)?$/u
 const SHELL = /(?:^|\/)(?:ba|da|k|z|a)?sh$/
 
+/** How many commands keep their analysis. */
+const CODES = new BoundedMap<string, ShellCode>(8)
+/** At most 18 digits, which every shell's integers hold. */
+const WHOLE_NUMBER = /^[-+]?\d{1,18}$/
+/** The values that are harmless in each use, and the problem with the others. */
+const ACCEPTED: Readonly<Record<Exclude<Use, 'word'>, readonly [RegExp, string]>> = {
+  arithmetic: [WHOLE_NUMBER, 'is used in arithmetic, but is not a whole number'],
+  number: [WHOLE_NUMBER, 'is used in arithmetic, but is not a whole number'],
+  code: [/^[\p{L}\p{N}_.,:/=+%@-]*$/u, 'is part of code that another program runs, but is not a plain word'],
+  'quoted-code': [/^[^'"`$\\\n{]*$/, 'is part of code that another program runs, but has special characters'],
+}
+
+/** A command whose placeholders are being replaced with the values of one item or row. */
+class Expansion {
+  readonly #template: Run
+  readonly #label: string
+
+  /** `label` names the item in errors. Throws if its `text` could run as a command. */
+  constructor(template: Run, text: string, label: string) {
+    this.#template = template
+    this.#label = label
+    if (mayRunCommand(text, [template].flat()))
+      throw malformedJob(
+        ['run'],
+        `${label} has a command inside it, which the shell's arithmetic could run; remove that item`,
+      )
+  }
+
+  /** Returns the text that stands for a value in shell code. `variable` holds the value. */
+  inCode(code: ShellCode, { found, at, value }: Place, variable: string): string {
+    const use = code.useAt(at, at + found.length)
+    this.#require(use, found, value)
+    if (use !== 'arithmetic') return quotedVariable(variable, code.quoting[at])
+    // Arithmetic allows no quotes, and takes a number with a leading zero for an octal one.
+    return code.continuesWord(at) ? value : value.replace(/(?<=^[-+]?)0+(?=\d)/, '')
+  }
+
+  /** Returns the text that stands for a value in word `wordAt` of a list. */
+  inArgument(wordAt: number, { found, at, value }: Place): string {
+    const words = [this.#template].flat()
+    const scriptAt = scriptIndex(words)
+    this.#require(useInArgument([...words.slice(0, wordAt), words[wordAt] ?? ''], at), found, value)
+    const isParameter = scriptAt !== -1 && wordAt > scriptAt && (words[wordAt] ?? found) === found
+    if (isParameter && shellCodeOf(words[scriptAt]!).evaluates(String(wordAt - scriptAt - 1)))
+      this.#require('number', found, value)
+    return value
+  }
+
+  /** Throws if the command's own arithmetic reads one of these variables, and that is not a number. */
+  checkVariables(env: Readonly<Record<string, string>>): void {
+    const template = this.#template
+    const text = typeof template === 'string' ? template : template[scriptIndex(template)]
+    if (!text?.includes('ROOST_ITEM')) return
+    for (const [name, value] of Object.entries(env))
+      if (shellCodeOf(text).evaluates(name)) this.#require('number', `$${name}`, value)
+  }
+
+  #require(use: Use, found: string, value: string): void {
+    if (use === 'word' || ACCEPTED[use][0].test(value)) return
+    const advice = use.endsWith('code') ? '; pass it to that code as an argument' : ''
+    throw malformedJob(['run'], `${found} ${ACCEPTED[use][1]} in ${this.#label}${advice}`)
+  }
+}
+
+/** A placeholder, its position in a word, and its value. */
+interface Place {
+  readonly found: string
+  readonly at: number
+  readonly value: string
+}
+
 /**
  * Returns the command and the extra variables for one item. In shell code, a placeholder becomes a quoted variable, so
- * that the shell never parses the item. Throws `JOB_MALFORMED` if the command has no place for the item.
+ * that the shell never parses the item. Throws `JOB_MALFORMED` if the command has no place for the item, or would
+ * evaluate it (item-uses.ts).
  */
 export function commandForItem(
   template: Run,
@@ -38,26 +112,32 @@ export function commandForItem(
   argumentsCount?: number,
 ): ItemCommand {
   const env = variablesOf(item, index)
-  if (typeof template === 'string') {
-    if (mentionsItem(template)) return { run: withVariables(template), env }
-    if (takesMoreWords(template)) return { run: `${template.trimEnd()} "$ROOST_ITEM"`, env }
+  if (template === RUN_ITEM) return { run: item, env }
+  const words = typeof template === 'string' ? [] : template
+  const first = words.length - Math.min(argumentsCount ?? Infinity, words.length)
+  const complete = typeof template === 'string' || words.slice(first).some(mentionsItem) ? template : [...words, '{}']
+  const expansion = new Expansion(complete, item, `item ${index}`)
+  expansion.checkVariables(env)
+  const expand = (word: string, wordAt: number, isCode: boolean): string =>
+    word.replaceAll(PLACEHOLDER, (found, at: number) => {
+      const variable = VARIABLES[found as Placeholder]
+      const place = { found, at, value: env[variable] }
+      if (!isCode) return expansion.inArgument(wordAt, place)
+      const code = shellCodeOf(word)
+      return code.isInert(at) ? found : expansion.inCode(code, place, variable)
+    })
+  if (typeof complete === 'string') {
+    if (mentionsItem(complete)) return { run: expand(complete, 0, true), env }
+    if (takesMoreWords(complete)) return { run: expand(`${complete.trimEnd()} {}`, 0, true), env }
     throw malformedJob(['run'], 'write {} where the item belongs in the command')
   }
-  const first = template.length - Math.min(argumentsCount ?? Infinity, template.length)
-  const scriptAt = scriptIndex(template)
-  const words = template.slice(first).some(mentionsItem) ? template : [...template, '{}']
-  const run = words.map((word, at) => {
-    if (at < first) return word
-    return at === scriptAt
-      ? withVariables(word)
-      : word.replaceAll(PLACEHOLDER, (found) => env[VARIABLES[found as Placeholder]])
-  })
-  return { run, env }
+  const scriptAt = scriptIndex(complete)
+  return { run: complete.map((word, at) => (at < first ? word : expand(word, at, at === scriptAt))), env }
 }
 
 /**
  * Returns the command and the extra variables for one row of a table. As with an item, a shell never parses a cell.
- * Throws `JOB_MALFORMED` if the command names an unknown column, or has no place for the cells.
+ * Throws `JOB_MALFORMED` if the command names an unknown column, has no place for the cells, or would evaluate one.
  */
 export function commandForRow(
   template: Run,
@@ -69,6 +149,8 @@ export function commandForRow(
   argumentsCount?: number,
 ): ItemCommand {
   const env = columnVariables(columns, cells)
+  const expansion = new Expansion(template, cells.join(''), `row ${index}`)
+  expansion.checkVariables(env)
   let usedCount = 0
   /** Stores a value for shell code. No column's own variable has two underscores in a row. */
   const store = (value: string): string => {
@@ -84,34 +166,40 @@ export function commandForRow(
     refuseUnknownColumn(name, columns)
     return undefined
   }
-  const expand = (word: string, isCode: boolean): string => {
-    const quoting = isCode ? quotingOf(word) : []
-    return word.replaceAll(BRACES, (found, escaped: string | undefined, text: string, at: number) => {
-      if (quoting[at] === 'literal' || quoting[at] === 'comment') return found
+  const expand = (word: string, wordAt: number, isCode: boolean): string =>
+    word.replaceAll(BRACES, (found, escaped: string | undefined, text: string, at: number) => {
+      const code = isCode ? shellCodeOf(word) : undefined
+      if (code?.isInert(at)) return found
       if (escaped !== undefined) return `{${escaped}}`
       const value = valueOf(text)
       if (value === undefined) return found
       const variable = store(value)
-      if (!isCode) return value
-      if (!isInArithmetic(word, at, quoting)) return quotedVariable(variable, quoting[at])
-      // Bash evaluates the text of a variable in arithmetic, including any command in it.
-      if (/^[-+]?\d+$/.test(value)) return `\${${variable}}`
-      throw malformedJob(['run'], `${found} is used in arithmetic, but is not a whole number in row ${index}`)
+      const place = { found, at, value }
+      return code ? expansion.inCode(code, place, variable) : expansion.inArgument(wordAt, place)
     })
-  }
   if (typeof template === 'string') {
-    const run = expand(template, true)
-    if (run.includes('ROOST_ITEM')) return { run, env }
-    if (takesMoreWords(run)) return { run: [run.trimEnd(), ...cells.map((cell) => `"$${store(cell)}"`)].join(' '), env }
+    const run = expand(template, 0, true)
+    if (usedCount > 0 || run.includes('ROOST_ITEM')) return { run, env }
+    if (takesMoreWords(run)) {
+      const head = run.trimEnd()
+      const code = shellCodeOf(`${head} {}`)
+      const added = cells.map((value) =>
+        expansion.inCode(code, { found: '{}', at: head.length + 1, value }, store(value)),
+      )
+      return { run: [head, ...added].join(' '), env }
+    }
     throw malformedJob(['run'], `write a placeholder such as {${columns[0]}} where a cell belongs in the command`)
   }
   const first = template.length - Math.min(argumentsCount ?? Infinity, template.length)
   const scriptAt = scriptIndex(template)
-  const run = template.map((word, at) => (at < first ? word : expand(word, at === scriptAt)))
+  const run = template.map((word, at) => (at < first ? word : expand(word, at, at === scriptAt)))
   if (usedCount > 0 || template.slice(first).some((word) => word.includes('ROOST_ITEM'))) return { run, env }
   if (scriptAt === -1 && scriptIndex([...template, '']) !== -1)
     throw malformedJob(['run'], 'a cell cannot be shell code; use a file of commands')
-  return { run: [...run, ...cells], env }
+  const added = cells.map((value, at) =>
+    expansion.inArgument(run.length + at, { found: `{${columns[at]}}`, at: 0, value }),
+  )
+  return { run: [...run, ...added], env }
 }
 
 /** Names a variable after each column: `ROOST_ITEM_STEP_SIZE` for `step size`. Columns whose names collide get none. */
@@ -135,19 +223,6 @@ function refuseUnknownColumn(name: string, columns: readonly string[]): void {
   if (guess === undefined && !NAME.test(name)) return
   const advice = guess === undefined ? `it has {${columns.join('}, {')}}.` : `did you mean {${guess}}?`
   throw malformedJob(['run'], `the table has no column {${name}}; ${advice} For literal braces, write {{${name}}}`)
-}
-
-function isInArithmetic(code: string, position: number, quoting: readonly Quoting[]): boolean {
-  const open: boolean[] = []
-  for (let at = 0; at < position; at++) {
-    if (quoting[at] !== 'none' && quoting[at] !== 'double') continue
-    if (code[at] === ')') open.pop()
-    if (code[at] !== '(') continue
-    const isSubstitution = code[at - 1] === '$'
-    const startsArithmetic = code[at + 1] === '(' && (isSubstitution || quoting[at] === 'none')
-    open.push(startsArithmetic || (!isSubstitution && open.at(-1) === true))
-  }
-  return open.at(-1) === true
 }
 
 function variablesOf(item: string, index: number): Record<(typeof VARIABLES)[Placeholder], string> {
@@ -178,14 +253,11 @@ function scriptIndex(words: readonly string[]): number {
   return words.slice(shellAt, operandAt).some((word) => /^-[a-z]*c/i.test(word)) ? operandAt : -1
 }
 
-function withVariables(code: string): string {
-  const quoting = quotingOf(code)
-  return code.replaceAll(PLACEHOLDER, (found, at: number) => {
-    if (quoting[at] === 'literal' || quoting[at] === 'comment') return found
-    const name = VARIABLES[found as Placeholder]
-    // A number needs no quotes, and they are not allowed in arithmetic.
-    return found === '{#}' && quoting[at] === 'none' ? `\${${name}}` : quotedVariable(name, quoting[at])
-  })
+/** Analyses shell code. The result is kept, because every item of a job needs the same. */
+function shellCodeOf(text: string): ShellCode {
+  const code = CODES.get(text) ?? new ShellCode(text)
+  CODES.set(text, code)
+  return code
 }
 
 /** Returns a reference to a variable that stays one word in a place with this quoting. */
