@@ -32,6 +32,7 @@ export interface JobOptions {
   readonly module?: readonly string[]
   readonly ignoreModules?: true
   readonly grace?: string
+  readonly background?: string
   readonly signal?: string
   readonly isolate?: true
   readonly network?: true
@@ -148,6 +149,11 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
     { flags: '--exclusive', help: 'give each unit a whole node, with all its cores and GPUs', field: 'exclusive' },
     { flags: '--time <duration>', help: 'time limit for each unit, for example 90s or 2h', field: 'limits.time' },
     { flags: '--grace <duration>', help: 'time between TERM and KILL when the job is stopped', field: 'grace' },
+    {
+      flags: '--background <action>',
+      help: 'what a process that outlives the command does: fail the job (fail, the default), or just end (kill)',
+      field: 'background',
+    },
     {
       flags: '--signal <signal>',
       help: 'send a signal before the time limit, for example USR1@60 (seconds)',

@@ -3,14 +3,19 @@ import { LEFTOVERS_WARNING, type UnitOrder } from '../protocol/index.ts'
 import { SCRIPTS } from './scripts/index.ts'
 
 /**
- * Tells the user about processes that are killed because the command has exited before them. Whichever of the shim, the
- * runner, srun and the watcher inside an isolated unit can see them writes a line to stderr. That needs no channel out
- * of the unit, and the daemon makes it a warning of the job.
+ * Processes that outlive their command are killed, and may have been doing its work. Waiting instead would hang on a
+ * monitor or a server. So whichever of the shim, the runner, srun and the watcher inside an isolated unit can see them
+ * turns exit code 0 into a failure, and writes a line to stderr. That needs no channel out of the unit, and the daemon
+ * makes the line a warning of the job.
  */
 
-const MESSAGE = `roost: warning: ${LEFTOVERS_WARNING}. Among them: `
+const MESSAGE = `roost: ${LEFTOVERS_WARNING}. Among them: `
+/** The exit code of a command that would otherwise have succeeded. `docker run` uses it for its own failures too. */
+const FAILURE_CODE = 125
 /** How often they are looked for, 50 ms apart. Helpers such as `tee` and Python's resource tracker end in this time. */
-const ROUNDS_COUNT = 20
+const ROUNDS_COUNT = 100
+/** Programs that only serve other processes, and that tools start unasked. This is a pattern for both sh and Perl. */
+const AGENTS = 'roost-console|ssh-agent|gpg-agent|dirmngr|keyboxd|scdaemon|dbus-daemon|dbus-launch'
 /** The processes can write more until they are killed. */
 const SEARCHED_BYTES_MAX = 256 * 1024
 
@@ -19,13 +24,22 @@ export const REPORT_LEFTOVERS = withLeftoverSettings(SCRIPTS['leftovers.sh'])
 
 /** Fills in the placeholders of a shell or Perl script. */
 export function withLeftoverSettings(script: string): string {
-  return script.replaceAll('LEFTOVER_MESSAGE', MESSAGE).replaceAll('LEFTOVER_ROUNDS', String(ROUNDS_COUNT))
+  return script
+    .replaceAll('LEFTOVER_MESSAGE', MESSAGE)
+    .replaceAll('LEFTOVER_ROUNDS', String(ROUNDS_COUNT))
+    .replaceAll('LEFTOVER_CODE', String(FAILURE_CODE))
+    .replaceAll('LEFTOVER_AGENTS', AGENTS)
 }
 
-/** Returns whether roost itself leaves processes in a unit: the servers of steps, or what a checkpoint has stopped. */
-export function leavesHelpers({ tasks, index, count, checkpoint }: UnitOrder): boolean {
+/**
+ * Returns whether a unit's leftover processes are no failure. The job may say so, or roost itself leaves some: the servers
+ * of steps, or what a checkpoint has stopped.
+ */
+export function leavesHelpers({ background, tasks, index, count, checkpoint }: UnitOrder): boolean {
   return (
-    (tasks !== undefined && index > 0) || (checkpoint !== undefined && (count > 1 || checkpoint.tool !== undefined))
+    background === 'kill' ||
+    (tasks !== undefined && index > 0) ||
+    (checkpoint !== undefined && (count > 1 || checkpoint.tool !== undefined))
   )
 }
 

@@ -47,7 +47,7 @@ def wait_for_head():
         time.sleep(0.5)
 
 
-# roost stops Ray's processes when this script exits.
+# With `--background kill`, roost stops Ray's processes when this script exits.
 if index == 0:
     # Without this file, Ray asks cloud metadata servers where it runs, even if usage statistics are off.
     Path.home().joinpath("ray_bootstrap_config.yaml").touch()

@@ -92,7 +92,7 @@ unit = ray.remote(lambda: os.environ["ROOST_INDEX"])
 calls = [unit.options(resources={"node:" + node["NodeManagerAddress"]: 0.1}).remote() for node in ray.nodes()]
 print("units", *sorted(ray.get(calls)))`
     laptop.env['RAY_AUTH_TOKEN'] = 'a-token-for-this-test'
-    const flags = ['--nodes', '2', '--here', '--env', 'PYTHONPATH=.', '--secret', 'RAY_AUTH_TOKEN']
+    const flags = ['--nodes', '2', '--here', '--env', 'PYTHONPATH=.', '--secret', 'RAY_AUTH_TOKEN', '--background=kill']
     const command = ['roost', 'run', ...flags, '--', PYTHON, 'with_ray.py', PYTHON, '-c', driver]
     const { status, stdout, stderr } = await grid.run(laptop, 'ray-job', command)
     expect({ status, stdout }, stderr).toEqual({ status: 0, stdout: expect.stringContaining('units 0 1') })

@@ -46,7 +46,7 @@ const MIB = 1024 ** 2
 const IDIOMS = [
   'echo @ >>history.log; cat history.log; exit 3',
   'slow() { sleep 3; echo @; }; slow &> slow.log',
-  '(sleep 3; echo @ >late.log) & echo started',
+  '(sleep 9; echo @ >late.log) & echo started',
   'for i in 1 2 3; do echo @ >job-$i.log & done; wait; cat job-*.log',
   'yes @ | head -3; printf "no newline"; echo noise >&2; no-such-program',
   'cat >"notes/é \'@\' *.txt" <<END\n$(cat rate)\nEND\nls notes',

@@ -37,8 +37,9 @@ const DELIBERATE: Readonly<Record<string, (difference: Difference, notes: string
     subject === '.git' && notes.includes('left behind: .git'),
   'links that lead outside stay behind': ({ subject, local }, notes) =>
     local?.startsWith('-> /') === true && notes.includes(`skipped "${subject}": the link points outside`),
-  'background processes end with the job': ({ subject }, notes) =>
-    [STDOUT, 'late.log'].includes(subject) && /background processes .* were killed/.test(notes),
+  'background processes end with the job, which fails': ({ subject, grid }, notes) =>
+    (subject === STATUS ? grid === '125' : [STDOUT, 'late.log'].includes(subject)) &&
+    /background processes .* were killed/.test(notes),
 }
 
 /** Returns why a difference is deliberate, or undefined if it is a fault. */

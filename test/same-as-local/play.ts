@@ -122,8 +122,8 @@ class Player {
 
   async #playLocally(run: Run): Promise<Played> {
     const { command, elementsCount, subfolder, midway: incidents = [] } = run
-    const sweep = `for i in $(seq ${elementsCount}); do ROOST_ARRAY_INDEX=$i sh -c "$0" || exit; done`
-    const words = ['env', `MIDWAY=${this.#lab.midway}`, 'sh', '-c', ...(elementsCount ? [sweep] : []), command]
+    const sweep = `for i in $(seq ${elementsCount}); do ROOST_ARRAY_INDEX=$i bash -c "$0" || exit; done`
+    const words = ['env', `MIDWAY=${this.#lab.midway}`, 'bash', '-c', ...(elementsCount ? [sweep] : []), command]
     let midway: State = new Map()
     const outcome = await this.#lab.hold(
       () => this.#desk.run('local', words, subfolder),

@@ -5,5 +5,4 @@
 
 # This shell may have privileges, so it must not find a program that the command has written.
 PATH=/usr/bin:/bin:/run/current-system/sw/bin
-report_leftovers "$1" '1 *' >&2
-exit "$2"
+report_leftovers "$2" "$1" '1 *' >&2

@@ -100,17 +100,20 @@ sub relay {
 
 # Gives an element's other processes a moment to end (../leftovers.ts). Returns a line that names one that has not.
 sub await_leftovers {
+  my $leftover;
   for (1 .. LEFTOVER_ROUNDS) {
     my $pid;
     1 while ($pid = waitpid -1, WNOHANG) > 0;
     return if $pid;
+    my @names = map { first_line("/proc/$_/comm") } map { split } first_line("/proc/$$/task/$$/children");
+    ($leftover) = grep { !/^(?:LEFTOVER_AGENTS)$/ } @names ? @names : "unknown\n" or return;
     relay @$_ for @_;
     select undef, undef, undef, 0.05;
   }
-  open my $children, '<', "/proc/$$/task/$$/children";
-  open my $name, '<', '/proc/' . int(readline $children) . '/comm';
-  readline($name) // "unknown\n";
+  $leftover;
 }
+
+sub first_line { open my $file, '<', $_[0] or return; readline($file) // () }
 
 # Runs a command, sets $status and returns its `struct rusage`.
 sub run {
@@ -146,7 +149,7 @@ sub run {
   close $_ for $out_end, $err_end;
   for my $stream (@streams) { for (1 .. PIPE_READS_MAX) { relay @$stream or last } }
   syswrite $stderr, 'LEFTOVER_MESSAGE' . $leftover if $leftover;
-  $status = unpack('l', $code) || ($is_output_lost ? SIGPIPE : 0);
+  $status = unpack('l', $code) || ($is_output_lost ? SIGPIPE : $leftover ? LEFTOVER_CODE << 8 : 0);
   $usage;
 }
 

@@ -315,7 +315,7 @@ sub supervise {
     last if -e "$dir/view" || -e "$dir/quiet" || (-e "$dir/lease" && !$is_leased->());
     $reap->();
     my @names = map { read_file "/proc/$_/comm" } split ' ', read_file "/proc/$$/task/$$/children";
-    ($leftover) = grep { $_ ne "roost-console\n" } @names or last;
+    ($leftover) = grep { !/^(?:LEFTOVER_AGENTS)$/ } @names or last;
     $_->{from} && relay $_ for values %streams;
     select undef, undef, undef, 0.05;
   }
@@ -339,7 +339,10 @@ sub supervise {
     }
   }
 
-  put "$dir/stderr", 'LEFTOVER_MESSAGE' . $leftover, -s "$dir/stderr" if $leftover;
+  if (defined $leftover) {
+    put "$dir/stderr", 'LEFTOVER_MESSAGE' . $leftover, -s "$dir/stderr";
+    $status ||= LEFTOVER_CODE << 8;
+  }
 
   $account = sprintf "0m%.2fs 0m%.2fs\n0m%.2fs 0m%.2fs\nuptime $from $to\n", times;
   $account .= read_file "/proc/$$/io";

@@ -210,7 +210,7 @@ if [ "$status" -le 128 ] && [ ! -e "$dir/view" ] && [ ! -e "$dir/quiet" ] && rea
   find_processes 2>/dev/null
   # Only its session tells the unit's own processes from those of `roost exec`.
   [ -e "$dir/entered" ] && others= || others="$pids "
-  [ -z "$pids" ] || report_leftovers /proc "* $group" "$others" >>"$dir/stderr"
+  [ -z "$pids" ] || report_leftovers "$status" /proc "* $group" "$others" >>"$dir/stderr" || status=$?
 fi
 read -r group begun <"$dir/group" && kill -s KILL -- "-$group"
 for pid in $watcher $lease_watcher; do kill "$pid" && wait "$pid"; done

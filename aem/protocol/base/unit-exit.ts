@@ -82,7 +82,7 @@ export type UnitEnd = {
 
 /** The warning for processes that outlive a unit's command. Scripts embed it in single quotes. */
 export const LEFTOVERS_WARNING =
-  'background processes were still running when the command exited, and were killed; end the command with `wait` to let them finish'
+  'background processes outlived the command and were killed, which counts as a failure; end the command with `wait` to let them finish, or pass `--background kill` if they do not matter'
 
 /** The warning for files that a unit has left outside its sandbox. Other members can read it, so it names no file. */
 export const STRAY_FILES_WARNING =

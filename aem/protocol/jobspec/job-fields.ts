@@ -41,6 +41,7 @@ import {
   type Retries,
 } from './retry.ts'
 import {
+  readBackground,
   readEnvFrom,
   readGrace,
   readInteractive,
@@ -145,11 +146,11 @@ export const JOB_FIELDS = {
     read: readReserve,
     parsed: table({ fromMs: number, untilMs: number, ...places }, 'fromMs', 'untilMs'),
   },
-  /** A command for `/bin/sh -c`, or a program with its arguments. Empty for reservations and attached processes. */
+  /** A command for bash, or a program with its arguments. Empty for reservations and attached processes. */
   run: {
     format: 1,
     file: {
-      run: doc(either(verbatim, list(verbatim)), 'A command for /bin/sh -c, or a list of a program and its arguments.'),
+      run: doc(either(verbatim, list(verbatim)), 'A command for bash, or a list of a program and its arguments.'),
     },
     read: readRun,
     parsed: either(text, texts),
@@ -677,14 +678,14 @@ export const JOB_FIELDS = {
   /** The earliest start, in Unix milliseconds. */
   beginMs: {
     format: 2,
-    file: { begin: doc(text, 'The earliest start, in UTC.') },
+    file: { begin: doc(text, 'The earliest start, in local time or with a UTC offset.') },
     read: (job) => readInstant(job, 'begin'),
     parsed: number,
   },
   /** The job ends unstarted once its time limit no longer fits before this time. */
   deadlineMs: {
     format: 2,
-    file: { deadline: doc(text, 'Do not start the job unless its time limit ends by this time, in UTC.') },
+    file: { deadline: doc(text, 'Do not start the job unless its time limit ends by this time, written like begin.') },
     read: readDeadline,
     parsed: number,
   },
@@ -733,6 +734,14 @@ export const JOB_FIELDS = {
     file: { grace: duration('Time between TERM and KILL when the job is stopped') },
     read: readGrace,
     parsed: number,
+  },
+  background: {
+    format: 7,
+    file: {
+      background: doc(choice(['fail', 'kill']), 'Whether processes that outlive the command fail it (default).'),
+    },
+    read: readBackground,
+    parsed: choice(['kill']),
   },
   signal: {
     format: 2,

@@ -15,19 +15,22 @@ describe.each([
     fields: { isolate: { network: false } },
   })),
 ])('under $name', ({ capabilities, fields }) => {
-  test('processes that outlive the command are reported once', async () => {
+  test('processes that outlive the command fail it, and are reported once', async () => {
     const started = startLauncher({ capabilities })
     const orders = ['sleep 300 & exit 0', 'setsid sleep 300 >/dev/null 2>&1 &'].map((one) => orderFor(one, fields))
     const exits = await Promise.all(orders.map((order) => run(started, order)))
     for (const [at, { unitId }] of orders.entries()) {
-      expect(exits[at]).toEqual({ kind: 'exited', code: 0 })
-      expect(text(started, unitId, 'stderr')).toBe(`roost: warning: ${LEFTOVERS_WARNING}. Among them: sleep\n`)
+      expect(exits[at]).toEqual({ kind: 'exited', code: 125 })
+      expect(text(started, unitId, 'stderr')).toBe(`roost: ${LEFTOVERS_WARNING}. Among them: sleep\n`)
       expect(started.launcher.warningOf(unitId)).toBe(LEFTOVERS_WARNING)
     }
   })
 
   test.each<[string, string, Partial<UnitOrder>]>([
     ['a process that the command has stopped', 'sleep 300 & kill $!', {}],
+    ['a process that ends soon', 'sleep 1 &', {}],
+    ['a key agent', 'ln -s "$(command -v perl)" ssh-agent; ./ssh-agent -e sleep &', {}],
+    ['a process that may be killed', 'sleep 300 &', { background: 'kill' }],
     ['the console', 'true', { console: 'pipe' }],
     ['the timer of a signal', 'true', { signal: { name: 'USR1', beforeMs: 1_000, to: 'script' } }],
   ])('%s is not reported', async (_, command, changes) => {

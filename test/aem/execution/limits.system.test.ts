@@ -38,7 +38,7 @@ describe.each(allCapabilities)('process tracking with $name', ({ capabilities })
     const started = startLauncher({ capabilities })
     // Double-fork into a new session, so that the process is orphaned.
     const order = twoCoreOrder('(setsid sh -c "$STRAY" &) ; while [ ! -s stray ]; do sleep 0.01; done', { env: STRAY })
-    expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+    expect(await run(started, order)).toEqual({ kind: 'exited', code: 125 })
     const pid = Number(readFileSync(join(directoryOf(started, order.unitId).work, 'stray'), 'utf8'))
     expect(pid).toBeGreaterThan(1)
     expect(stateOf(pid)).toBeUndefined()
@@ -60,7 +60,7 @@ describe.each(allCapabilities)('process tracking with $name', ({ capabilities })
   test('finds leftover processes even if another one has just died', async () => {
     const started = startLauncher({ capabilities })
     // The second sleep dies with the unit's group, so the scan sees a dead process after the live one.
-    const order = twoCoreOrder('setsid sleep 300 & echo $! >stray; sleep 0.2; sleep 300 &')
+    const order = twoCoreOrder('setsid sleep 300 & echo $! >stray; sleep 0.2; sleep 300 & exit 129')
     for (let round = 0; round < 5; round++) {
       const again = { ...order, unitId: `${order.unitId}${round}` }
       await run(started, again)

@@ -185,7 +185,7 @@ describe('signals', () => {
   test('background processes end with the unit', async () => {
     const started = startLauncher()
     const order = orderFor('sleep 60 & echo $!')
-    expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+    expect(await run(started, order)).toEqual({ kind: 'exited', code: 125 })
     await until(() => isGone(Number(text(started, order.unitId, 'stdout'))))
   })
 })

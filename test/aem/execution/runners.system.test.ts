@@ -40,9 +40,10 @@ describe.each([{ name: 'no isolation', isolator: undefined }, ...isolators])('ru
     expect(await run(2)).toEqual({ kind: 'signalled', signal: 'TERM' })
   })
 
-  test('only an element that leaves a process behind is warned of it', async () => {
+  test('only an element that leaves a process behind fails', async () => {
     const { run, id, started } = await open(['while echo a; do sleep 0.1; done & true', 'sleep 300 & kill $!'])
-    for (const index of [1, 2]) expect(await run(index)).toEqual({ kind: 'exited', code: 0 })
+    expect(await run(1)).toEqual({ kind: 'exited', code: 125 })
+    expect(await run(2)).toEqual({ kind: 'exited', code: 0 })
     expect(text(started, id(1), 'stderr').match(/were killed/g)).toHaveLength(1)
     expect(started.launcher.warningOf(id(1))).toContain('were killed')
     expect(text(started, id(2), 'stderr')).toBe('')
@@ -95,7 +96,9 @@ describe.each([{ name: 'no isolation', isolator: undefined }, ...isolators])('ru
     const commands = [...leftovers, 'true'].map((one) => `echo $ROOST_SANDBOX; ${one}`)
     const { run, output } = await open(commands, { inputs: inputs(40) })
     for (const [at, command] of commands.entries())
-      expect(await run(at + 1)).toMatchObject(command.includes('kill') ? { signal: 'USR1' } : { code: 0 })
+      expect(await run(at + 1)).toMatchObject(
+        command.includes('kill') ? { signal: 'USR1' } : { code: at === 0 ? 125 : 0 },
+      )
     expect(new Set(commands.map((_, at) => output(at + 1))).size).toBe(commands.length)
   })
 

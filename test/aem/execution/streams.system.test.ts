@@ -23,7 +23,7 @@ describe.runIf(forkServer)("a unit's output", () => {
   test('is complete at exit, even if a leftover process holds the pipe', async () => {
     const started = startLauncher({ capabilities: { forkServer } })
     const order = orderFor('setsid sleep 1000 & head -c 20000000 /dev/zero')
-    expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+    expect(await run(started, order)).toEqual({ kind: 'exited', code: 125 })
     expect(statSync(started.launcher.directoryOf(order.unitId).stream('stdout')).size).toBe(20_000_000)
   })
 

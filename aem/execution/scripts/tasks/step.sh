@@ -71,7 +71,8 @@ run_task() {
   _status=$?
   if read -r _pid <"$_step.task$SLURM_PROCID" && kill -0 "-$_pid"; then
     # MPI launchers leave their own helpers behind.
-    [ $_status -gt 128 ] || [ "$ROOST_MPIRUN$ROOST_MPI_TASK" ] || report_leftovers /proc "* $_pid *" >&6
+    [ $_status -gt 128 ] || [ "$ROOST_MPIRUN$ROOST_MPI_TASK$_kills_background" ] ||
+      report_leftovers $_status /proc "* $_pid *" >&6 || _status=$?
     kill -KILL "-$_pid"
   fi
   true >"$_step.task$SLURM_PROCID"

@@ -28,7 +28,7 @@ export {
 export { consoleOf, readInteractive, type Interactive, type PortMapping } from './interactive.ts'
 export { isModuleName, moduleAttributes, readModules } from './modules.ts'
 export { readSecretNames, SECRETS_INPUT, withoutSecrets } from './secrets.ts'
-export { readGrace, readWarningSignal } from './stopping.ts'
+export { readBackground, readGrace, readWarningSignal } from './stopping.ts'
 export {
   supervisionNeeds,
   supervisionOrderOf,

@@ -57,3 +57,10 @@ function nameOf(text: string): string {
   if (name === undefined) throw malformedJob(['signal'], `\`${text}\` is not a signal; use a name such as \`USR1\``)
   return name
 }
+
+/** Reads `background`, which says whether processes that outlive the command make it fail. */
+export function readBackground(job: FieldReader): 'kill' | undefined {
+  const action = job.take('background') ?? 'fail'
+  if (action !== 'fail' && action !== 'kill') throw malformedJob(['background'], 'expected `fail` or `kill`')
+  return action === 'kill' ? action : undefined
+}

@@ -11,6 +11,8 @@ export interface Supervision {
   /** The time between TERM and KILL. Default: `KILL_AFTER_MS`. */
   readonly graceMs?: number
   readonly signal?: WarningSignal
+  /** Set if processes that outlive the command may be killed without failing it. */
+  readonly background?: 'kill'
 }
 
 export interface SupervisionOrder extends Supervision {
@@ -23,19 +25,21 @@ export const supervisionShapes = {
   modules: shape.optional(modulesShape),
   graceMs: shape.optional(shape.integer()),
   signal: shape.optional(warningSignalShape),
+  background: shape.optional(shape.oneOf('kill')),
   arrayRange: shape.optional(shape.record({ min: shape.integer(), max: shape.integer(), step: shape.integer() })),
 } as const
 
 export function supervisionOrderOf(
   job: Supervision & { readonly array?: ArrayDescription; readonly wholeArray?: ArrayDescription },
 ): SupervisionOrder {
-  const { tasks, modules, graceMs, signal, wholeArray: array = job.array } = job
+  const { tasks, modules, graceMs, signal, background, wholeArray: array = job.array } = job
   return {
     ...(tasks && { tasks }),
     ...(tasks && array && { arrayRange: rangeOf(array) }),
     ...(modules && { modules }),
     ...(graceMs !== undefined && { graceMs }),
     ...(signal && { signal }),
+    ...(background && { background }),
   }
 }
 

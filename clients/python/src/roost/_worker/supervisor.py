@@ -1,11 +1,12 @@
 """A worker's first process. It relays calls between the client and the runners.
 
-It runs none of the user's code, so it notices at once if the client or a runner has gone. When it exits, roost kills
+It runs none of the user's code, so it notices at once if the client or a runner has gone. When it exits, it kills
 the runners.
 """
 
 from __future__ import annotations
 
+import atexit
 import json
 import os
 import signal
@@ -159,7 +160,9 @@ def _start_runner() -> tuple[subprocess.Popen[bytes], Channel]:
     ours, theirs = socket.socketpair()
     with theirs:
         command = [sys.executable, "-u", sys.argv[0], "runner", str(theirs.fileno())]
-        return subprocess.Popen(command, pass_fds=[theirs.fileno()]), Channel(ours)
+        process = subprocess.Popen(command, pass_fds=[theirs.fileno()])
+    atexit.register(process.kill)
+    return process, Channel(ours)
 
 
 def _relay_imports(client: Channel, local_packages: list[str]) -> SimpleQueue[Channel]:
