@@ -6,7 +6,6 @@ import { RoostError } from '../../overlay/index.ts'
 import { encodingOf, type Each } from '../protocol/index.ts'
 import { parseTable } from './item-table.ts'
 import { unreadable } from './submission.ts'
-import { bashSyntaxNote } from './bash-syntax.ts'
 
 /** Leaves room for other inputs in the request that submits the job. */
 const FILE_BYTES_MAX = 4 * 1024 * 1024
@@ -84,7 +83,8 @@ function linesOf(text: string): CsvRow[] {
 
 /** Skips comments, and keeps a line that ends with a backslash together with the next. */
 function commandsOf(text: string, label: string, notes: string[]): CsvRow[] {
-  if (/^#!(?!.*\bsh\b)/.test(text)) notes.push(`${label}:1: the #! line is ignored; sh runs each command separately`)
+  if (/^#!(?!.*\b(ba)?sh\b)/.test(text))
+    notes.push(`${label}:1: the #! line is ignored; bash runs each command separately`)
   const commands: { readonly line: number; readonly cells: string[] }[] = []
   let isContinued = false
   for (const [at, line] of text.split('\n').entries()) {
@@ -94,9 +94,6 @@ function commandsOf(text: string, label: string, notes: string[]): CsvRow[] {
     isContinued = /(?<!\\)(\\\\)*\\$/.test(line)
     if (/\\\s+$/.test(line)) notes.push(`${label}:${at + 1}: a space follows the backslash, so the command ends here`)
   }
-  const [first, ...others] = commands.filter(({ cells }) => bashSyntaxNote(cells.join('')) !== undefined)
-  const more = others.length > 0 ? ` (and ${others.length} more)` : ''
-  if (first) notes.push(`${label}:${first.line}${more}: ${bashSyntaxNote(first.cells.join(''))}`)
   return commands
 }
 

@@ -12,7 +12,7 @@ import {
 import type { FolderContext } from './folder/index.ts'
 import type { LeftOut } from './left-out.ts'
 import type { TypedCommand } from './unsent.ts'
-import { bashSyntaxNote } from './bash-syntax.ts'
+import { checkItems } from './item-check.ts'
 
 /** The limit on the files that travel in the submission's own request. Larger inputs are sent as a snapshot. */
 export const INPUT_BYTES_MAX = 7 * 1024 * 1024
@@ -72,22 +72,11 @@ export async function withFolder<Job extends JobWithInputs>(
   { isDryRun = false } = {},
 ): Promise<Job> {
   for (const note of job.notes ?? []) context.output?.progress(note, 'warning')
-  const syntaxNote = bashSyntaxNote(shCodeOf(job))
-  if (syntaxNote !== undefined) context.output?.progress(syntaxNote, 'warning')
+  checkItems(job.raw, job.inputs)
   const sent = await sendFiles(context, job, isDryRun)
   // A file that cannot be inspected must not stop the submission.
   for (const note of await notesFor(sent).catch(() => [])) context.output?.progress(note, 'warning')
   return sent
-}
-
-/** Returns the user's code that sh will run: a command line, the argument of `sh -c`, or a script that asks for sh. */
-function shCodeOf({ raw, typed }: JobWithInputs): string {
-  const { run } = Object(raw) as { readonly run?: unknown }
-  const { code = '', words = [] } = typed ?? {}
-  if (/^#!.*[/ ]sh\b/.test(code)) return code
-  const [program = '', option = '', argument = ''] = words
-  if (/(^|\/)sh$/.test(program) && /^-\w*c$/.test(option)) return argument
-  return typeof run === 'string' && (!typed || code === run) ? run : ''
 }
 
 async function notesFor({ raw, typed, sentResults }: JobWithInputs): Promise<string[]> {

@@ -40,7 +40,7 @@ export async function readJobs(
 export async function readSubmittedJobs(
   context: CommandContext,
   file: string,
-  options: ReadOptions & { readonly wrap?: string | undefined },
+  options: ReadOptions,
 ): Promise<readonly JobText[]> {
   const text =
     options.wrap === undefined ? await readText(file) : `#!/bin/sh\n#SBATCH --job-name=wrap\n:\n${options.wrap}\n`

@@ -48,6 +48,8 @@ export interface ReadOptions extends Invocation {
   readonly overrides?: JobFields
   /** Arguments for the job's script or program. */
   readonly args?: readonly string[]
+  /** The command line that the script was made from, for `--wrap`. */
+  readonly wrap?: string | undefined
   /** For a rerun: the job that it repeats, whose variables take precedence over the submitter's. */
   readonly original?: OriginalJob | undefined
 }

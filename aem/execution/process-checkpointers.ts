@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { findProgram } from './system/index.ts'
+import { argumentsOf } from './command-line.ts'
 
 /**
  * A tool that checkpoints and restores unmodified programs. Commands are shell fragments, in which `$dir` is the
@@ -114,5 +115,5 @@ program=$!
 while wait "$program"; status=$?; [ "$interrupted" ]; do interrupted=; done
 [ "$asked" ] && ${isSaved} >/dev/null 2>&1 && exit 85
 exit $status`
-  return [...around, 'sh', '-c', text, 'roost', ...(typeof run === 'string' ? ['sh', '-c', run] : run)]
+  return [...around, 'sh', '-c', text, 'roost', ...argumentsOf(run)]
 }

@@ -3,6 +3,7 @@ import { connect, createServer, type AddressInfo } from 'node:net'
 import { addAbortSignal, Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorFromRecord, RoostError, SERVICE_OWNER_ATTRIBUTE } from '../../overlay/index.ts'
+import { argumentsOf } from './command-line.ts'
 import { hasHostNetwork } from './confinement.ts'
 import { connectInside, ExecSession, type RunningUnit } from './exec/index.ts'
 import { requireNotCancelled, type Unit } from './unit.ts'
@@ -61,9 +62,9 @@ async function runCheck(enter: () => RunningUnit, command: string, signal: Abort
   const session = new ExecSession(running, [
     '/bin/sh',
     '-c',
-    `cd "./$1" || exit; shift\n${command}`,
-    'sh',
+    'cd "./$0" && exec "$@"',
     running.order.workdir ?? '',
+    ...argumentsOf(command),
   ])
   await session.endInput()
   const output = session.output().getReader()

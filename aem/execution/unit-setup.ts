@@ -32,6 +32,7 @@ import {
 } from './staging/index.ts'
 import { destroyTicket, ticketVariables, type KerberosTickets } from './kerberos/index.ts'
 import { hostWatchPrefix, isolatedWatchPrefix } from './exit-watch.ts'
+import { runOf } from './command-line.ts'
 import { leavesHelpers } from './leftovers.ts'
 import {
   APPTAINER_STAND_IN_PATH,
@@ -329,7 +330,7 @@ export class UnitSetup {
       path: isolator ? outerPath : env['PATH']!,
       timeMs: order.limits.timeMs,
       graceMs: this.#graceMs,
-      run: order.checkpoint?.tool === undefined ? order.run : savableCommand(order.run, order.checkpoint.tool),
+      run: order.checkpoint?.tool === undefined ? runOf(order) : savableCommand(runOf(order), order.checkpoint.tool),
       console: consolePrefix(order, directory, isolator !== undefined),
       affinity: capabilities.affinity?.prefix() ?? [],
       priority: capabilities.priority?.prefixFor(order),

@@ -1,4 +1,5 @@
 import { runProgram } from './run-program.ts'
+import { shellCommand } from './shell/index.ts'
 import { DeliveryError } from './webhook.ts'
 
 const TIMEOUT_MS = 60_000
@@ -18,6 +19,7 @@ export async function pipeToCommand(command: string, input: string, options: Pip
   signal.throwIfAborted()
   const env = { ...process.env, ...variables }
   const limits = { timeoutMs: TIMEOUT_MS, outputBytesMax: 0 }
-  const { failure } = await runProgram('/bin/sh', ['-c', command], { ...limits, input, cwd, env, signal })
+  const [shell = '', ...words] = shellCommand(command)
+  const { failure } = await runProgram(shell, words, { ...limits, input, cwd, env, signal })
   if (failure) throw new DeliveryError(`${name} ${failure}`)
 }

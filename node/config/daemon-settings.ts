@@ -52,7 +52,7 @@ export type DaemonSettings = {
 
 /** The configuration of a sensor, which measures custom attributes of this machine. */
 export interface SensorOptions {
-  /** A command for `/bin/sh -c`, or a program and its arguments. */
+  /** A command for bash, or a program and its arguments. */
   readonly run?: string | readonly string[] | undefined
   /** Instead of `run`, a module whose default export is a function that returns the reading. */
   readonly module?: string | undefined

@@ -1,4 +1,5 @@
 import { runProgram } from '../../lib/common/index.ts'
+import { shellCommand } from '../../lib/common/shell/index.ts'
 import { checkAttributes, RoostError, type Attributes } from '../../overlay/index.ts'
 import { parseLabel, type SensorOptions } from '../config/index.ts'
 
@@ -34,7 +35,7 @@ export function parseReading(name: string, output: string): Attributes {
 }
 
 function commandOf({ run = [], module }: SensorOptions): readonly string[] {
-  if (module === undefined) return typeof run === 'string' ? ['/bin/sh', '-c', run] : run
+  if (module === undefined) return typeof run === 'string' ? shellCommand(run) : run
   return [process.execPath, `--max-old-space-size=${MODULE_MIB_MAX}`, '--input-type=module', '-e', MODULE, module]
 }
 

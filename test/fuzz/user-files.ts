@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { bashSyntaxNote } from '../../aem/client/bash-syntax.ts'
 import { listItems } from '../../aem/client/items.ts'
 import { captureEnvironment, collectEnvironmentFiles } from '../../aem/environment-files/index.ts'
 import { localReferenceOf, requirementIn, requirementLines } from '../../aem/environment-files/requirement-line.ts'
@@ -7,6 +6,7 @@ import { cdiFilesOf, readCdiSpecs } from '../../aem/execution/gpu-drivers/cdi.ts
 import { readKrb5Conf } from '../../aem/execution/kerberos/krb5-conf.ts'
 import type { UnitGpu } from '../../aem/protocol/index.ts'
 import { covers, parseAddressRange } from '../../lib/http/address-range.ts'
+import { bashSyntaxIn } from '../../lib/common/shell/index.ts'
 import { pastMs } from '../../lib/terminal/index.ts'
 import { unitDurationFlagMs } from '../../lib/terminal/parse.ts'
 import { readHosts } from '../../node/cli/commands/deploy/hosts.ts'
@@ -113,7 +113,7 @@ export const USER_FILES: readonly Target[] = [
   items('table', TABLES),
   items('lines', ['a b\n\n c\r\n']),
   items('commands', [SHELL]),
-  lenient(ofText('bash-syntax', [SHELL], bashSyntaxNote)),
+  lenient(ofText('bash-syntax', [SHELL], bashSyntaxIn)),
   // A whole requirements file could name any directory of this machine, which the collector would read.
   lenient(
     ofText('requirements', [REQUIREMENTS], (text) =>

@@ -1,3 +1,4 @@
+import { shellCommand } from '../../../lib/common/shell/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { DEFAULT_SHELL } from '../../protocol/index.ts'
@@ -26,7 +27,7 @@ export async function exec(
   const { id } = await findJob(context, name)
   const hasTerminal = mayHaveTerminal && process.stdin.isTTY && process.stdout.isTTY
   if (hasTerminal) warnIfWorkStaysBehind(context.output, await showJob(context, id))
-  const command = words.length === 0 ? DEFAULT_SHELL : words.length === 1 ? ['/bin/sh', '-c', words[0]!] : words
+  const command = words.length === 0 ? DEFAULT_SHELL : words.length === 1 ? shellCommand(words[0]!) : words
   const request = { command, ...(hasTerminal && { terminal: localTerminal() }) }
   const session = await Session.open({ context, id, unit, signal: context.signal }, request)
   context.exit(

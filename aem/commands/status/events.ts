@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { shellCommand } from '../../../lib/common/shell/index.ts'
 import { once } from 'node:events'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
@@ -39,7 +40,8 @@ export async function events(context: CommandContext, job: string, options: Even
 /** Runs the `--exec` command for an event. A failure is reported but does not stop the stream. */
 async function runHook(context: CommandContext, command: string, event: JobEvent): Promise<void> {
   const sent = event.type === 'sent' ? event : undefined
-  const child = spawn('/bin/sh', ['-c', command], {
+  const [shell = '', ...words] = shellCommand(command)
+  const child = spawn(shell, words, {
     stdio: ['ignore', 'inherit', 'inherit'],
     env: {
       ...process.env,

@@ -3,7 +3,7 @@ import type { ReadOptions } from '../job-text.ts'
 import { prepareStreams, quote, redirections, shellWord } from '../shell.ts'
 import type { Batch } from './batch.ts'
 import { isLiteral, type FolderPaths } from './folder-paths.ts'
-import { moduleShellOf } from './module-loads.ts'
+import { scriptShellOf } from './module-loads.ts'
 import { encodeScript, printfEscaped } from './script-bytes.ts'
 
 /** A longer script is sent as an input file, because a signed submission has to fit in one job log entry. */
@@ -44,7 +44,7 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
   const {
     text,
     batch: { streams, before },
-    invocation: { args = [], directory },
+    invocation: { args = [], directory, wrap },
   } = launch
   const script = paths?.splitScript(text) ?? [text]
   const isAttached =
@@ -61,7 +61,7 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
     ? ['"$@"']
     : mapped.map((arg, index) => (isLiteral(arg) ? `"\${${index + 1}}"` : shellWord(arg)))
   const prepare = `${write} >"$TMPDIR/$0" && chmod 700 "$TMPDIR/$0" && shift && ${prepareStreams(streams)}`
-  const shell = (paths && loginShellOf(text)) ?? moduleShellOf(text)
+  const shell = (paths && loginShellOf(text)) ?? scriptShellOf(text, wrap !== undefined)
   const command = [...before, `${prepare}exec ${shell}"$TMPDIR/$0" ${words.join(' ')}${redirections(streams)}`].join(
     '\n',
   )

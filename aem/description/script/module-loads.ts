@@ -1,3 +1,4 @@
+import { bashSyntaxIn, SH_OR_BASH } from '../../../lib/common/shell/index.ts'
 import { isModuleName } from '../../protocol/index.ts'
 
 /** The subcommands of `module`. `ml` takes any other first word as a module to load. */
@@ -29,14 +30,16 @@ export function modulesLoadedBy(script: string): string[] {
 }
 
 /**
- * Returns a command prefix that runs a `#!/bin/sh` script with bash if it uses `module`. On clusters, sh is usually bash
- * and inherits that function, which no other sh can.
+ * Returns a command prefix that runs a `#!/bin/sh` script with bash if it has bash syntax or uses `module`. On clusters,
+ * sh is usually bash and inherits that function, which no other sh can. A wrapped command line always gets bash.
  */
-export function moduleShellOf(script: string): string {
+export function scriptShellOf(script: string, isWrapped: boolean): string {
   const [line, flags = ''] = /^#! ?(?:\/usr)?\/bin\/(?:env +)?sh( +-[a-z]+)? *$/m.exec(script) ?? []
-  const isSh = line !== undefined && script.startsWith(line)
-  const usesModule = isSh && [...codeLines(script)].some((code) => /(^|[\s;&|(])(module|ml) /.test(code))
-  return usesModule ? `"$(command -v bash || echo sh)"${flags} ` : ''
+  if (line === undefined || !script.startsWith(line)) return ''
+  const hasBashSyntax = bashSyntaxIn(script).length > 0
+  if (isWrapped) return hasBashSyntax ? 'bash ' : `${SH_OR_BASH} `
+  const usesModule = [...codeLines(script)].some((code) => /(^|[\s;&|(])(module|ml) /.test(code))
+  return hasBashSyntax || usesModule ? `${SH_OR_BASH}${flags} ` : ''
 }
 
 /** Checks whether a line has a fallback for a failed load, or loads only after a test. */

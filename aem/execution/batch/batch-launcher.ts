@@ -23,6 +23,7 @@ import { Remover } from '../system/index.ts'
 import { supervise } from '../tasks/index.ts'
 import { UnloadedUnits } from '../unloaded-units.ts'
 import { UnitDirectory } from '../unit-directory.ts'
+import { runOf } from '../command-line.ts'
 import { leftoversWarningIn } from '../leftovers.ts'
 import { UnitSetup, type SetupDependencies } from '../unit-setup.ts'
 import { requireNotCancelled, hasEnded, unitNotFound, requireRunning } from '../unit.ts'
@@ -297,7 +298,7 @@ export class BatchLauncher implements BackEnd {
     const { order, directory } = unit
     const env = this.#environmentOf(unit)
     const isSecret = ([name]: [string, string]): boolean => Object.hasOwn(unit.secrets?.variables ?? {}, name)
-    const launch = { run: order.run, timeMs: order.limits.timeMs, graceMs: this.#options.graceMs }
+    const launch = { run: runOf(order), timeMs: order.limits.timeMs, graceMs: this.#options.graceMs }
     const batch = this.#dependencies.queue.spreads(order.cores) ? 'slurm' : 'one-host'
     return batchScript({
       order,

@@ -3,6 +3,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import type { UnitOrder, UnitUsage } from '../../protocol/index.ts'
+import { hostArgumentsOf, runOf } from '../command-line.ts'
 import type { Takeover, UnitDirectory } from '../unit-directory.ts'
 import { writeAt } from './journal-file.ts'
 
@@ -44,7 +45,7 @@ export class RunnerLink {
   request({ run, env, jobId, unitId, array }: UnitOrder, takeover: Takeover): void {
     const item = Object.entries(env).filter(([name]) => name.startsWith('ROOST_ITEM'))
     const variables = [...item, ['ROOST_JOB', jobId], ['ROOST_UNIT', unitId], ['ROOST_ARRAY_INDEX', array?.index]]
-    const command = typeof run === 'string' ? ['sh', '-c', run] : run
+    const command = hostArgumentsOf(runOf({ run }))
     const words = [JSON.stringify(takeover), variables.length, ...variables.map((pair) => pair.join('=')), ...command]
     const framed = Buffer.from(`${' '.repeat(8)}${words.join('\0')}${' '.repeat(4)}`)
     framed.writeUInt32BE(++this.#number, 0)

@@ -1,4 +1,5 @@
 import type { ShimLine } from '../cgroup/index.ts'
+import { argumentsOf } from '../command-line.ts'
 import { REPORT_LEFTOVERS } from '../leftovers.ts'
 import { SCRIPTS } from '../scripts/index.ts'
 
@@ -56,7 +57,7 @@ export interface ShimOptions {
   readonly needsFiles?: boolean
   /** Pass TERM on to the unit. Only the shell shim supports this. */
   readonly forwardsTerm?: boolean
-  /** A command for `sh -c`, or a program and its arguments. */
+  /** A command line, or a program and its arguments. */
   readonly run: string | readonly string[]
   /** A command prefix that starts with signals ignored and must restore them for the command. */
   readonly wrapper?: readonly string[]
@@ -96,10 +97,9 @@ export function commandOf({ run, wrapper, console = [], affinity = [], priority 
   readonly ignored: string
   readonly command: string[]
 } {
-  const command = typeof run === 'string' ? ['sh', '-c', run] : run
   return {
     ignored: wrapper ? IGNORED_SIGNALS : '',
-    command: [...affinity, ...priority, ...console, ...(wrapper ?? []), ...command],
+    command: [...affinity, ...priority, ...console, ...(wrapper ?? []), ...argumentsOf(run)],
   }
 }
 

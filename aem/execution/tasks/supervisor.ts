@@ -2,6 +2,7 @@ import { chmodSync, chownSync, existsSync, lstatSync, mkdirSync, symlinkSync, wr
 import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { taskCountOf, tasksPerNode, type UnitOrder } from '../../protocol/index.ts'
+import { argumentsOf } from '../command-line.ts'
 import { visibleFolderOf, HOME_NAME } from '../environment.ts'
 import { REPORT_LEFTOVERS } from '../leftovers.ts'
 import { coresPerUnit, unitHostsOf, type CoresOf, type HostOf } from '../peers.ts'
@@ -74,7 +75,7 @@ export function supervise(unit: Unit, launch: Launch, options: SupervisorOptions
   if (isHolder) return { run: [supervisor], graceMs, timeMs: shimLimitMs(order, graceMs) }
   const prefix = tasks || modules ? '. "$ROOST_TOOLS/module.sh"; ' : ''
   return {
-    run: [supervisor, ...(typeof launch.run === 'string' ? ['sh', '-c', prefix + launch.run] : launch.run)],
+    run: [supervisor, ...argumentsOf(typeof launch.run === 'string' ? prefix + launch.run : launch.run)],
     graceMs,
   }
 }
@@ -119,7 +120,12 @@ class Tools {
   readonly path: string
   readonly #shell: string
 
-  constructor({ confinement, secrets }: Unit, directory: UnitDirectory, shell: string, { batch }: SupervisorOptions) {
+  constructor(
+    { order, confinement, secrets }: Unit,
+    directory: UnitDirectory,
+    shell: string,
+    { batch }: SupervisorOptions,
+  ) {
     this.path = directory.peers.directory
     this.#shell = shell
     const spool = spoolPathsOf(directory, confinement)
@@ -135,6 +141,7 @@ class Tools {
       shell,
       signals: SIGNALS,
       polls: batch ?? '',
+      kills_background: order.background ?? '',
       secrets: Object.keys(secrets?.variables ?? {}).join(' '),
     }
     this.write('library.sh', [

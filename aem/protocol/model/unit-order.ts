@@ -91,7 +91,7 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly array?: { readonly index: number; readonly count: number }
   /** The attempt number, starting at 1. */
   readonly attempt: number
-  /** Text for `/bin/sh -c`, or a program with its arguments. */
+  /** A command line, or a program with its arguments. */
   readonly run: string | readonly string[]
   /** Set if `run` has placeholders for an item. */
   readonly items?: ItemsOrder

@@ -4,7 +4,7 @@ import { COMMAND_CHARS_MAX, TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX } from './limits.
 
 /** A named action of a profile, with its defaults filled in. */
 export interface ActionSpec {
-  /** A script for `/bin/sh`. */
+  /** A script for bash. */
   readonly command: string
   readonly timeoutMs: number
   /** Whether it waits until the machine is drained and idle. */

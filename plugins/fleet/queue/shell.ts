@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { constants } from 'node:os'
+import { shellCommand } from '../../../lib/common/shell/index.ts'
 import { setTimeout as delay } from 'node:timers/promises'
 
 /** The time between SIGTERM and SIGKILL. */
@@ -10,11 +11,11 @@ const GRACE_SECONDS = 5
 const LINGER_MS = 200
 
 /**
- * Runs `$1` next to a watcher, which ends the process group if descriptor 3 closes without a line. A daemon that is
+ * Runs its arguments next to a watcher, which ends the process group if descriptor 3 closes without a line. A daemon that is
  * killed thus leaves no command behind that runs without a timeout.
  */
 const WRAPPER = `(trap '' TERM; { read -r _ <&3 || { kill 0; sleep ${GRACE_SECONDS}; kill -9 0; }; } >/dev/null &)
-exec /bin/sh -c "$1" 2>&1 3<&-`
+exec "$@" 2>&1 3<&-`
 
 interface ShellOptions {
   readonly signal: AbortSignal
@@ -31,7 +32,7 @@ export async function runShell(
   env: NodeJS.ProcessEnv,
 ): Promise<number> {
   signal.throwIfAborted()
-  const child = spawn('/bin/sh', ['-c', WRAPPER, 'sh', script], {
+  const child = spawn('/bin/sh', ['-c', WRAPPER, 'sh', ...shellCommand(script)], {
     cwd: '/',
     env,
     detached: true,

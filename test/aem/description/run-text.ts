@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect } from 'vitest'
 import type { JobText } from '../../../aem/description/index.ts'
+import { argumentsOf } from '../../../aem/execution/command-line.ts'
 import { temporaryDirectory } from '../execution/fixture.ts'
 
 /**
@@ -23,7 +24,7 @@ export function runText(
   const { run, workdir = '.' } = description
   const cwd = join(sandbox, workdir)
   mkdirSync(cwd, { recursive: true })
-  const [program, ...words] = typeof run === 'string' ? ['/bin/sh', '-c', run] : run
+  const [program, ...words] = argumentsOf(run)
   const { stdout, stderr, status } = spawnSync(program!, words, {
     cwd,
     encoding: 'utf8',

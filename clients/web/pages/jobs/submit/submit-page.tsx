@@ -134,7 +134,7 @@ export function SubmitPage(): JSX.Element {
                     mono
                     rows={4}
                     placeholder="python3 train.py --epochs 10"
-                    hint="Runs with /bin/sh, once on each machine."
+                    hint="Runs with bash, once on each machine."
                     {...bind('run')}
                   />
                   <div class="jobs-fields">

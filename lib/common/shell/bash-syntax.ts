@@ -2,27 +2,27 @@
 
 const COMMAND_START = String.raw`(?:^|[;&|({!\x60]|\b(?:if|then|elif|else|while|until|do) )[ \t]{0,80}`
 
-/** Each construct, and what to write instead. */
-const CONSTRUCTS: readonly (readonly [name: string, pattern: RegExp, instead?: string])[] = [
-  ['&>', /(?<![&>])&>/, '>FILE 2>&1'],
-  ['>&FILE', />& ?[A-Za-z./~]/, '>FILE 2>&1'],
-  ['|&', /\|&/, '2>&1 |'],
-  ['[[', command(/\[\[\s/), '['],
-  ['==', command(/(?:\[|test) [^\]\n;&|]{0,200} == /), '='],
-  ['source', command(/source[ \t]/), '. ./FILE'],
-  ['{A..B}', /\{(?:-?\d+\.\.-?\d+|[A-Za-z]\.\.[A-Za-z])(?:\.\.-?\d+)?\}/, '$(seq A B)'],
+const CONSTRUCTS: readonly (readonly [name: string, pattern: RegExp])[] = [
+  ['&>', /(?<![&>])&>/],
+  ['>&FILE', />& ?[A-Za-z./~]/],
+  ['|&', /\|&/],
+  ['[[', command(/\[\[\s/)],
+  ['==', command(/(?:\[|test) [^\]\n;&|]{0,200} == /)],
+  ['source', command(/source[ \t]/)],
+  ['{A..B}', /\{(?:-?\d+\.\.-?\d+|[A-Za-z]\.\.[A-Za-z])(?:\.\.-?\d+)?\}/],
   ['{A,B}', /(?<!\$)\{[^\s{},;]*,[^\s{};]*\}/],
   ['<(', /<\(/],
   ['>(', />\(/],
-  ['<<<', /<<</, 'echo TEXT |'],
+  ['<<<', /<<</],
   ['((', command(/(?:for ?)?\(\([^()\n]*\)\)/)],
-  ["$'", /\$'/, 'printf'],
+  ["$'", /\$'/],
+  ['$[', /\$\[/],
   ['NAME=(', /\w\+?=\(/],
   ['NAME+=', command(/\w+\+=/)],
   ['${NAME/A/B} and the like', /\$\{(?:!\w|#?\w+(?:[[/^,]|:[\d: ]))/],
   ['$RANDOM', /\$\{?RANDOM\b/],
-  ['function', command(/function +\w/), 'NAME() { ... }'],
-  ['echo -e', command(/echo -n?en? /), 'printf'],
+  ['function', command(/function +\w/)],
+  ['echo -e', command(/echo -n?en? /)],
   ['pipefail', command(/set [-\w ]{0,80}o pipefail/)],
   ...['declare', 'disown', 'let', 'mapfile', 'pushd', 'readarray', 'shopt'].map(
     (name) => [name, command(new RegExp(`${name}(?![^\\s;])`))] as const,
@@ -38,14 +38,11 @@ const CODE_CHARS_MAX = 64 * 1024
 /** Each `<<` that is never closed costs a search of the whole script. */
 const HERE_DOCUMENTS_COUNT_MAX = 100
 
-/** Returns a warning if shell code has bash syntax outside quotes. */
-export function bashSyntaxNote(code: string): string | undefined {
-  if (code.length > CODE_CHARS_MAX || code.split('<<').length - 1 > HERE_DOCUMENTS_COUNT_MAX) return undefined
+/** Names the bash syntax that shell code has outside quotes. */
+export function bashSyntaxIn(code: string): string[] {
+  if (code.length > CODE_CHARS_MAX || code.split('<<').length - 1 > HERE_DOCUMENTS_COUNT_MAX) return []
   const bare = code.replaceAll(HERE_DOCUMENT, '$2').replaceAll(LITERAL, syntaxIn)
-  const found = CONSTRUCTS.filter(([, pattern]) => pattern.test(bare))
-  if (found.length === 0) return undefined
-  const names = found.map(([name, , instead]) => `\`${name}\`${instead ? ` (write \`${instead}\`)` : ''}`)
-  return `sh runs this command, and may misread its bash syntax: ${names.join(', ')}; or run it with bash`
+  return CONSTRUCTS.filter(([, pattern]) => pattern.test(bare)).map(([name]) => name)
 }
 
 /** Replaces a literal with a placeholder. `$RANDOM` stays between double quotes, where sh silently expands it to nothing. */
