@@ -1,3 +1,4 @@
+import { RoostError } from '../../overlay/index.ts'
 import { mergeFields, type JobDescription, type JobFields } from '../protocol/index.ts'
 import { pinImage } from '../registry/index.ts'
 import type { Submittable } from './submission.ts'
@@ -11,16 +12,23 @@ const NODE_ARCHITECTURES: ReadonlyMap<string, string> = new Map([
   ['ppc64le', 'powerpc'],
 ])
 
-/** Pins a job's image to its digest, restricts the job to the image's architectures, and adds the registry login. */
+/**
+ * Pins a job's image to its digest, and restricts the job to the image's architectures. Adds the registry login for a
+ * private image, or throws `USAGE` if the job does not ask for that.
+ */
 export async function withPinnedImage(
   job: Submittable,
-  { container: name = '', where }: JobDescription,
+  { container: name = '', where, withRegistryAuth }: JobDescription,
   signal: AbortSignal = new AbortController().signal,
 ): Promise<Submittable> {
   const { container, architectures, login } = await pinImage(name, {
     env: job.isSelfContained ? undefined : process.env,
     signal,
   })
+  if (login && !withRegistryAuth)
+    throw new RoostError('USAGE', `${name} is private, so the job's nodes need your registry login`, {
+      hint: 'their owners could read it; to send it, add --with-registry-auth, or the field `with-registry-auth: true`',
+    })
   const condition = architectureCondition(architectures)
   // The newline ends any trailing comment. A job that is run again already has the condition.
   const restricted = where === 'true' ? condition : `(${where}\n) && (${condition})`

@@ -37,6 +37,7 @@ export interface JobOptions {
   readonly isolate?: true
   readonly network?: true
   readonly container?: string
+  readonly withRegistryAuth?: true
   readonly envFrom?: string
   readonly secret?: readonly string[]
   readonly kerberos?: true
@@ -201,6 +202,11 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       flags: '--container <image>',
       help: 'run in a container image: docker://NAME:TAG, one that nodes offer, or one passed with --in',
       field: 'container',
+    },
+    {
+      flags: '--with-registry-auth',
+      help: 'send your `docker login` to the nodes, if the image is private',
+      field: 'with-registry-auth',
     },
     {
       flags: '--module <name>',

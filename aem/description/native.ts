@@ -23,6 +23,7 @@ const BOOLEANS = [
   'checkpoint',
   'resume',
   'kerberos',
+  'with-registry-auth',
 ]
 const DURATIONS = [
   'grace',

@@ -442,6 +442,13 @@ export const JOB_FIELDS = {
     read: (job) => job.flag('kerberos'),
     parsed: literal(true),
   },
+  /** The client may send the user's saved login for a private image. */
+  withRegistryAuth: {
+    format: 7,
+    file: { 'with-registry-auth': doc(boolean, 'Send your `docker login` to the nodes, if the image is private.') },
+    read: (job) => job.flag('with-registry-auth'),
+    parsed: literal(true),
+  },
   /** The queue priority, from `-PRIORITY_MAX` to `PRIORITY_MAX`. Higher goes first. Default: 0. */
   priority: {
     format: 1,

@@ -174,7 +174,12 @@ describe.runIf(hasRegistry && isolators.length > 0)('--container docker://', () 
   test("pulls a private image with Docker's login, which is on no node's disk and serves no other member", async () => {
     writeTree(at('.docker'), { 'config.json': JSON.stringify({ auths: { [registry.host]: { auth: REGISTRY_AUTH } } }) })
     const token = (user.env['TOKEN'] = 'Jb6wQ1zNe8Ty')
-    expectOutput(await runOn('private/app:v1', '--secret', 'TOKEN'), 'private set secret\n', 'login is sent')
+    expect(await runOn('private/app:v1')).toMatchObject({ status: 2, stderr: expect.stringContaining('is private') })
+    expectOutput(
+      await runOn('private/app:v1', '--with-registry-auth', '--secret', 'TOKEN'),
+      'private set secret\n',
+      'login is sent',
+    )
     for (const value of [token, REGISTRY_PASSWORD, REGISTRY_AUTH])
       expect(leaksOf(value, [user.dataDir, worker.machine.dataDir])).toEqual([])
     const { container } = (await user.json('show', '@last')).description

@@ -41,6 +41,7 @@ class JobOptions(TypedDict, total=False):
     isolate: bool | Mapping[str, Any]
     kerberos: bool
     container: str
+    with_registry_auth: bool
     mounts: Sequence[str | Mapping[str, Any]]
     modules: Sequence[str]
     env_from: str | os.PathLike[str]
