@@ -16,7 +16,6 @@ import {
   malformedJob,
   readDescription,
   STAGE_COUNT_MAX,
-  type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
 import { checkEnvironment, checkInputs, expandItems, inputsOf, type ItemList } from '../../client/index.ts'
@@ -80,12 +79,7 @@ export async function planFile(
   for (const [position, job] of jobs.entries()) {
     if (job.description.interactive && !options.foreground)
       throw job.placed(malformedJob(['interactive'], 'only `roost run` can start an interactive job'))
-    const fields = withImpliedFolder(withActiveEnvironment(job))
-    if (job.script && !(fields['stage'] as JobFields | undefined)?.['here'] && expectsSlurm(job.script.text))
-      context.output.progress(
-        `${file} has no #SBATCH line, so your folder is not sent and no files come back; add --here, or \`#ROOST batch: true\` to the script`,
-        'warning',
-      )
+    const fields = withImpliedFolder(withActiveEnvironment(job), expectsSlurm(job.script?.text ?? ''))
     const { run } = job.description
     const {
       raw,

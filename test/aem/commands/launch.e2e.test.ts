@@ -482,10 +482,9 @@ test.each([
   expect(await project.sh('roost rerun @last && cat out/*')).toMatchObject({ status: 0, stdout: '1\n2\n3\n' })
 })
 
-test('a Slurm script without directives is told how to send its folder', async () => {
+test('a Slurm script without directives runs in its folder', async () => {
   const project = new Project(owner, { job: '#!/bin/sh\ncd $SLURM_SUBMIT_DIR\nsort data >res\n', data: 'd\n' })
-  expect((await project.sh('roost submit --wait job')).stderr).toContain('your folder is not sent')
-  expect((await project.sh('roost submit --wait --here job')).stderr).not.toContain('your folder is not sent')
+  await project.sh('roost submit --wait job')
   expect(project.read('res')).toBe('d\n')
 })
 
