@@ -26,6 +26,7 @@ export { readingHeaders } from './read-authorization.ts'
 export { findReservation, withReservation } from './reservation-name.ts'
 export { isTransient, pause, RESUME_WITHIN_MS, resuming, type ResumePolicy } from './resuming.ts'
 export { signalNamed } from './signal-name.ts'
+export { refuseStrayPlaceholders } from './stray-placeholders.ts'
 export { encodeStatement } from './statement.ts'
 export {
   checkEnvironment,

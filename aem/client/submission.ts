@@ -34,6 +34,8 @@ import { earlySignalNote, lowLimitNote, queueLimitNotes } from './early-ends.ts'
 import { requestJson } from './job-api.ts'
 import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } from './job-inputs.ts'
 import { leftOutNotes, type LeftOut } from './left-out.ts'
+import { withImpliedGpus } from './implied-gpus.ts'
+import { refuseStrayPlaceholders } from './stray-placeholders.ts'
 import { encodeStatement } from './statement.ts'
 import { encodeSecrets, type JobSecrets, type RegistryLogin } from '../secrets/index.ts'
 import { mapForSite } from './mappings.ts'
@@ -80,17 +82,20 @@ export async function submitDescription(
 
 /** Signs and sends a job with its input files and volume grants. Both the CLI and the client library submit through this. */
 async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'>): Promise<SubmittedJob> {
-  const job = { ...given, raw: withSafeName(await withAccessList(context, await withQueue(context, given.raw))) }
+  const warn = (text: string): void => context.output?.progress(text, 'warning')
+  const resolved = await withAccessList(context, await withQueue(context, given.raw))
+  const job = { ...given, raw: withSafeName(withImpliedGpus(resolved, warn)) }
   const description = readDescription(job.raw)
   const { container, envFrom } = description
   refuseChild(description)
+  refuseStrayPlaceholders(job.raw as JobFields)
   const notes = [
     ...(description.queue ? queueLimitNotes(readDescription(given.raw), description) : []),
     earlySignalNote(description),
     lowLimitNote(description),
     container?.endsWith('.sif') ? 'a SIF file is no image for --container; run it with `apptainer exec`' : undefined,
   ]
-  for (const note of notes) if (note !== undefined) context.output?.progress(note, 'warning')
+  for (const note of notes) if (note !== undefined) warn(note)
   if (job.isSelfContained) requireSelfContained(job, description)
   // Report a missing secret before anything is uploaded.
   secretValues(description, job.secrets)

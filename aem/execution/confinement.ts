@@ -136,7 +136,6 @@ export class Confinements {
       ...confinement,
       ...(allowedPrivate && { allowedPrivate }),
       hasNetwork: network !== 'none',
-      unallocatedGpus: rules.unallocatedGpusOf(order),
       guard: typeof network === 'object' ? { relay: network } : {},
     }
   }

@@ -26,7 +26,6 @@ import {
   parseElementId,
   type OutputStream,
   type UnitExit,
-  type UnitGpu,
   type UnitOrder,
   type UnitUsage,
   type UnitId,
@@ -693,6 +692,5 @@ export interface Confinement {
   /** Set if the machine's owner has closed private networks to transfers for the unit: the ranges that stay open. */
   readonly allowedPrivate?: readonly string[]
   readonly shares?: readonly SharedMount[]
-  readonly unallocatedGpus?: readonly UnitGpu[]
   readonly gpuAccess?: GpuAccess
 }

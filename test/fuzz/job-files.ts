@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { strayPlaceholderNotes } from '../../aem/commands/launch/stray-placeholders.ts'
+import { refuseStrayPlaceholders } from '../../aem/client/stray-placeholders.ts'
 import { JOB_TEXT_BYTES_MAX, parseJobTexts, type ReadOptions } from '../../aem/description/index.ts'
 import type { JobFields } from '../../aem/protocol/index.ts'
 import { RoostError } from '../../overlay/index.ts'
@@ -93,7 +93,7 @@ function jobFile(name: string, texts: readonly string[], file = 'job', options: 
     bytesMax: JOB_TEXT_BYTES_MAX,
     read: (bytes) => {
       const jobs = parseJobTexts(textOf(bytes), file, undefined, options)
-      for (const job of jobs) strayPlaceholderNotes(job.raw as JobFields)
+      for (const job of jobs) refuseStrayPlaceholders(job.raw as JobFields)
       return { ...jobs[0]!.description, isOneOfSeveral: jobs.length > 1, notes: jobs[0]!.notes }
     },
     isMessage: false,

@@ -13,6 +13,7 @@ import {
   type JobFields,
 } from '../../protocol/index.ts'
 import {
+  refuseStrayPlaceholders,
   shortId,
   submitDescription,
   warnIfUnderReplicated,
@@ -27,7 +28,6 @@ import { latestRunOf, recordRerun, type Repetition } from '../runs.ts'
 import type { PastJob } from './past-job.ts'
 import { findIfKnown } from './rerun-links.ts'
 import type { StagingOptions } from './staging-options.ts'
-import { strayPlaceholderNotes } from './stray-placeholders.ts'
 
 /** A job that is ready to be submitted. */
 export interface Plan extends Submittable {
@@ -58,6 +58,7 @@ export interface Recipe {
 /** Returns the plan if it describes a valid job, and throws otherwise. */
 export function checked(plan: Plan): Plan {
   const { run, each } = readDescription(plan.raw)
+  refuseStrayPlaceholders(plan.raw)
   const columns = each?.columns
   if (columns) commandForRow(run, { columns, cells: columns.map(() => '0'), index: 1 }, each.argumentsCount)
   else if (each) commandForItem(run, { item: '0', index: 1 }, each.argumentsCount)
@@ -82,7 +83,6 @@ export async function submitDetached(context: CommandContext, plan: Plan): Promi
 
 /** Submits a job, and notes what `roost rerun` needs: its recipe, or else a digest of what was signed. */
 export async function submitAndRemember(context: CommandContext, plan: Plan): Promise<SubmittedJob> {
-  for (const note of strayPlaceholderNotes(plan.raw)) context.output.progress(note, 'warning')
   await warnOfFailedDependencies(context, plan)
   let digest: string | undefined
   let variables: string | undefined

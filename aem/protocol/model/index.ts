@@ -93,7 +93,6 @@ export {
   ownsJobsOf,
   serviceGrantOf,
   SUBMIT_ACTION,
-  usesUnallocatedGpus,
   type CheckedStatement,
   type CheckStatement,
   type Submission,

@@ -1,6 +1,17 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { programNameOf } from '../../../../aem/commands/launch/program-name.ts'
-import { strayPlaceholderNotes } from '../../../../aem/commands/launch/stray-placeholders.ts'
+import { refuseStrayPlaceholders } from '../../../../aem/client/index.ts'
+import type { JobFields } from '../../../../aem/protocol/index.ts'
+import { asRoostError } from '../../../../overlay/index.ts'
+
+function refusalOf(job: object): string | undefined {
+  try {
+    return void refuseStrayPlaceholders(job as JobFields)
+  } catch (thrown) {
+    const { message, hint } = asRoostError(thrown)
+    return `${message}; ${hint}`
+  }
+}
 
 test.each([
   [['sh', '-c', 'cd {} && OMP_NUM_THREADS=1 ./simulate --rate 2'], 'simulate'],
@@ -15,28 +26,30 @@ test.each([
   [['{} --version'], undefined],
 ])('an array of %j is named %s', (words, name) => expect(programNameOf(words)).toBe(name))
 
-test('warns about placeholders outside the command, but not about other braces', () => {
+test('refuses placeholders outside the command, but not other braces or inherited variables', () => {
   const job = { run: 'fit {seed}', each: { table: 'runs.csv', columns: ['seed'] } }
-  const env = { SEED: '{seed}', JSON: '{"a":1}', OTHER: '${seed} {rate}' }
-  expect(strayPlaceholderNotes({ ...job, env, stage: { out: ['{seed/.}.txt'] } })).toEqual([
-    '{seed} in env.SEED is not replaced; start the command with `export SEED={seed};` instead',
-    '{seed/.} in stage.out is not replaced; placeholders work only in the command',
-  ])
-  expect(strayPlaceholderNotes({ run: 'fit', env: { FORMAT: '{}' } })).toEqual([])
+  expect(refusalOf({ ...job, env: { SEED: '{seed}' } })).toContain('start the command with `export SEED={seed};`')
+  expect(refusalOf({ ...job, stage: { out: ['{seed/.}.txt'] } })).toContain('{seed/.} in stage.out would not be')
+  vi.stubEnv('PREVIEW', 'cat {}')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  expect(refusalOf({ ...job, env: { JSON: '{"a":1}', OTHER: '${seed} {rate}', PREVIEW: 'cat {}' } })).toBeUndefined()
+  expect(refusalOf({ run: 'fit', env: { FORMAT: '{}' } })).toBeUndefined()
 })
 
 test.each([
-  [{ run: ['fit', '{#}'] }, '{#} in run is not replaced; the command finds its index in $ROOST_ARRAY_INDEX'],
+  [{ run: ['fit', '{#}'] }, '{#} in run would not be replaced; the command finds its index in $ROOST_ARRAY_INDEX'],
   [{ run: 'fit', env: { SEED: '1{#}' } }, '`export SEED=1${ROOST_ARRAY_INDEX};`'],
   [{ run: 'fit', each: '*.csv', env: { FLAGS: '-i {}' } }, '`export FLAGS="-i {}";`'],
-  [{ run: 'fit', stage: { upload: { '{#}.txt': 'home:/{element}.txt' } } }, '{#} in stage.upload is not replaced'],
+  [
+    { run: 'fit', stage: { upload: { '{#}.txt': 'home:/{element}.txt' } } },
+    '{#} in stage.upload would not be replaced',
+  ],
   [{ run: ['fit'], env: { SEED: '$ROOST_ARRAY_INDEX' } }, "`sh -c 'SEED=$ROOST_ARRAY_INDEX PROGRAM'`"],
   [{ run: ['fit'], each: '*.csv', env: { IN: '{}' } }, '`env IN={}`'],
   [{ run: 'fit', each: { table: 't', columns: ['host'] }, where: 'Name == "{host}"' }, '{host} in where'],
-])('warns about the array %j', (job, note) =>
-  expect(strayPlaceholderNotes({ array: '1-2', ...job })).toEqual([expect.stringContaining(note)]),
-)
+])('refuses the array %j', (job, note) => expect(refusalOf({ array: '1-2', ...job })).toContain(note))
 
-test('leaves the braces of a shell or of find alone in an array without items', () => {
-  expect(strayPlaceholderNotes({ array: '1-2', run: 'echo ${#}; find . -exec rm {} +' })).toEqual([])
+test('leaves the braces of a shell, find or parallel alone in an array without items', () => {
+  for (const run of ['echo ${#}; find . -exec rm {} +', 'parallel echo {#} ::: a'])
+    expect(refusalOf({ array: '1-2', run })).toBeUndefined()
 })

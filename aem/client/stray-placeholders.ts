@@ -1,5 +1,5 @@
-import type { Plain } from '../../../overlay/index.ts'
-import { readDescription, type JobDescription, type JobFields } from '../../protocol/index.ts'
+import { RoostError, type Plain } from '../../overlay/index.ts'
+import { readDescription, type JobDescription, type JobFields } from '../protocol/index.ts'
 
 const BRACES = /(?<![${])\{([^{}]*?)(?:\/\/|\/\.|\/|\.)?\}/g
 /** The destinations of outputs have placeholders of their own, and refuse any other. */
@@ -16,9 +16,9 @@ interface FieldText {
   readonly text: string
 }
 
-/** Warns about each placeholder of an array that stands where it remains text, and so is the same in all elements. */
-export function strayPlaceholderNotes(raw: JobFields): string[] {
-  if (raw['each'] === undefined && raw['array'] === undefined) return []
+/** Throws if a placeholder of an array stands where it remains text, and so would be the same in all elements. */
+export function refuseStrayPlaceholders(raw: JobFields): void {
+  if (raw['each'] === undefined && raw['array'] === undefined) return
   const description = readDescription(raw)
   const { each, stage } = description
   const isPlaceholder = (name: string, path: string): boolean => {
@@ -28,15 +28,22 @@ export function strayPlaceholderNotes(raw: JobFields): string[] {
     if (name === '') return each !== undefined && path !== 'where' && path !== 'rank'
     return each?.columns?.includes(name) === true
   }
-  return Object.entries(raw)
-    .flatMap(([field, value]) => (field === 'each' || (field === 'run' && each) ? [] : textsOf(value, field)))
-    .flatMap(({ path, text }) => {
-      const [braces] = [...text.matchAll(BRACES)].find(([, name]) => isPlaceholder(name!, path)) ?? []
-      const found = braces ?? (path.startsWith('env.') ? ELEMENT_VARIABLE.exec(text)?.[0] : undefined)
-      return found === undefined
-        ? []
-        : `${found} in ${path} is not replaced; ${remedyFor(description, { path, text }, found)}`
+  // GNU parallel has placeholders of its own.
+  const skipped = each || /\bparallel\b/.test(String(description.run)) ? ['each', 'run'] : []
+  const texts = Object.entries(raw).flatMap(([field, value]) => (skipped.includes(field) ? [] : textsOf(value, field)))
+  for (const { path, text } of texts) {
+    const variable = /^env\.(.*)/s.exec(path)?.[1]
+    // An inherited variable was not written for this job.
+    if (variable !== undefined && process.env[variable] === text) continue
+    const [braces] = [...text.matchAll(BRACES)].find(([, name]) => isPlaceholder(name!, path)) ?? []
+    const found = braces ?? (variable === undefined ? undefined : ELEMENT_VARIABLE.exec(text)?.[0])
+    if (found === undefined) continue
+    const literal =
+      variable === undefined ? '' : `; to pass the text as it is, export it and use --env ${variable}="$${variable}"`
+    throw new RoostError('JOB_MALFORMED', `${found} in ${path} would not be replaced`, {
+      hint: remedyFor(description, { path, text }, found) + literal,
     })
+  }
 }
 
 /** Says how to get what the placeholder `found` in this field was meant to do. */
