@@ -24,7 +24,7 @@ interface Project {
  * Python. A test compares the result with hatchling's.
  */
 export async function buildWheel(): Promise<void> {
-  const sources = globSync(`${SOURCES}/**/*.{py,sh,typed}`).toSorted()
+  const sources = globSync(`${SOURCES}/**/*.{py,sh,typed,json}`).toSorted()
   const key = hashFiles([
     PROJECT_FILE,
     'LICENSE',

@@ -68,6 +68,21 @@ def test_sends_the_data_files_of_a_package_except_hidden_ones(pool, tmp_path, mo
     assert pool.submit(read).result() == ("1", False)
 
 
+def test_keeps_the_credentials_in_a_package_behind(pool, tmp_path, monkeypatch, caplog):
+    (tmp_path / "loader").mkdir()
+    key = "-----BEGIN PRIVATE KEY-----\nbWFkZSB1cA==\n"
+    for name, text in {"__init__.py": "", "a.csv": "1", "kaggle.json": "{}", "server": key}.items():
+        (tmp_path / "loader" / name).write_text(text)
+    monkeypatch.syspath_prepend(tmp_path)
+
+    def present():
+        root = importlib.resources.files("loader")
+        return [name for name in ("a.csv", "kaggle.json", "server") if (root / name).is_file()]
+
+    assert pool.submit(present).result() == ["a.csv"]
+    assert "loader/kaggle.json" in caplog.text
+
+
 def test_carries_large_values(pool):
     data = os.urandom(3 << 20)
     assert pool.submit(lambda given: given[::-1], data).result() == data[::-1]

@@ -1,4 +1,3 @@
-import { hash } from 'node:crypto'
 import { closeSync, constants, openSync, readSync } from 'node:fs'
 import { diskPath } from '../index.ts'
 
@@ -66,15 +65,16 @@ const HARMLESS = /[._-](example|sample|template|tmpl|tpl|dist|defaults?|schema)(
 /** What editors, people and roost add to the name of a copy. */
 const COPY_SUFFIX = /(~|\.(bak|backup|old|orig|save|roost-[\w-]+))*/
 
-/** Changes with the rules, so that verdicts which were cached under others are not trusted. */
-export const CREDENTIALS_DIGEST = hash(
-  'sha256',
-  [HEAD_BYTES, HARMLESS, COPY_SUFFIX, ...CREDENTIALS.flatMap(({ path, head }) => [path, head])].join(),
-)
-
 const BY_NAME = endingWith(CREDENTIALS.flatMap(({ path, head }) => (path && !head ? path : [])))
 const BY_HEAD = CREDENTIALS.flatMap(({ path, head }) => (head ? { path: path && endingWith([path]), head } : []))
 const headBuffer = Buffer.alloc(HEAD_BYTES)
+
+/** The rules as JSON, with Python's inline flags. The Python SDK has a copy, and the hash cache is named after them. */
+export const CREDENTIAL_RULES = JSON.stringify(
+  { headBytes: HEAD_BYTES, harmless: HARMLESS, byName: BY_NAME, byHead: BY_HEAD },
+  (_, value: unknown) => (value instanceof RegExp ? `(?a${value.flags})${value.source}` : value),
+  2,
+)
 
 /** Returns whether a regular file is a credential, by its name or its contents. */
 export function isCredential(file: string): boolean {

@@ -62,7 +62,7 @@ export function settleDirectories(selection: Selection, project: Project): Settl
   const dataDirectories = [...absent, ...partial].map((path) => `${path}/`)
   for (const top of selection.credentials.flatMap((path) => emptyAbove(path) ?? [])) absent.add(top)
   const isPresent = (path: string): boolean => filled.has(path) || (!absent.has(path) && isPresent(parentOf(path)))
-  const kept = selection.entries.filter(({ path }) => isPresent(path))
+  const kept = absent.size === 0 ? selection.entries : selection.entries.filter(({ path }) => isPresent(path))
   return { ...selection, entries: [...kept, ...emptyDirectories(empty.filter(isPresent), project)], dataDirectories }
 }
 

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { writeFileAtomicSync } from '../../../../lib/common/disk/index.ts'
 import { isContent, needsSizes, sha256Of, type Chunking, type Content } from '../index.ts'
-import { CREDENTIALS_DIGEST } from './credentials.ts'
+import { CREDENTIAL_RULES } from './credentials.ts'
 import type { LocalFile } from './selection.ts'
 
 /**
@@ -43,7 +43,7 @@ export class HashCache {
 
   /** Loads the cache named `key` from `directory`. Without a directory, the cache is in memory only. */
   constructor(directory: string | undefined, key: string) {
-    this.#path = directory && join(directory, sha256Of(CREDENTIALS_DIGEST + key))
+    this.#path = directory && join(directory, sha256Of(CREDENTIAL_RULES + key))
     this.#rows = readRows(this.#path)
   }
 

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from .._errors import log
+from ._credentials import is_credential
 
 #: How much of one package a worker gets. It is held in memory, and sent again for each worker.
 PACKAGE_BYTES_MAX = 32 << 20
@@ -103,7 +104,9 @@ def _package_files(directory: Path) -> Iterator[Path]:
     for path in directory.iterdir():
         if path.name.startswith(".") or path.name == "__pycache__":
             continue
-        if path.is_file():
+        if path.is_file() and is_credential(path):
+            log.warning("roost: not sent (credentials): %s; if a call needs it, pass its contents as a secret", path)
+        elif path.is_file():
             yield path
         elif path.is_dir() and not path.is_symlink() and not (path / "pyvenv.cfg").exists():
             yield from _package_files(path)

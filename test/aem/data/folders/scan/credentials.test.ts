@@ -9,6 +9,7 @@ import {
   selectFiles,
   type Selection,
 } from '../../../../../aem/data/folders/scan/index.ts'
+import { CREDENTIAL_RULES } from '../../../../../aem/data/folders/scan/credentials.ts'
 import { folderWith } from '../fixture.ts'
 
 const armored = (kind: string): string => `-----BEGIN ${kind}-----\nbWFkZSB1cA==\n-----END ${kind}-----\n`
@@ -104,6 +105,12 @@ test('a link hides no credential, whichever end has the well-known name', async 
   const { credentials } = await select(root, '.', 'cloud', 'log*')
   expect(credentials.toSorted()).toEqual(['.env', 'cloud/credentials', 'docker/config.json', 'settings/dev'])
   expect((await select(root, 'log*')).credentials).toEqual(['login'])
+})
+
+test('the Python SDK has the same rules; running this file with --update copies them', async () => {
+  await expect(`${CREDENTIAL_RULES}\n`).toMatchFileSnapshot(
+    '../../../../../clients/python/src/roost/executor/credentials.json',
+  )
 })
 
 test('the hash cache spares a second look at ordinary files, but not at a key that was once named', async () => {
