@@ -193,7 +193,7 @@ describe.skipIf(NO_OWNERS || whyNoNamespaces())("another member's job", { timeou
       "import setuptools\nsetuptools.setup(name='app', packages=['app'], entry_points={'console_scripts': ['app=app:main']})",
     )
     write('job.sh', '#!/bin/bash -e\n#SBATCH -t 5\nsource .venv/bin/activate\napp >out/new\n')
-    write('out/old', '')
+    write('out/.gitkeep', '')
     edit('one')
     writeWheel(join(cwd, 'links'), 'hello', 'hello')
     const setup = `${PYTHON} -m venv .venv && .venv/bin/pip -q install --no-index links/* -e . &&
