@@ -114,7 +114,7 @@ async function change({ user: { id } }: TestCaller, to: 'admin' | 'node' | 'revo
     (await at.ask('/vo/members')).members.find((one: any) => one.id === id)
   await until('the admin knows the member', async () => (await entryAt(admin))?.state === 'active')
   await (to === 'revoked'
-    ? admin.ask('/vo/revocations', { targets: [id] })
+    ? admin.ask('/vo/revocations', { targets: [id], force: true })
     : admin.ask('/vo/roles', { member: id, role: to }))
   await until(`the member is ${to}`, async () => (await entryAt(machine))[to === 'revoked' ? 'state' : 'role'] === to)
 }
