@@ -7,7 +7,7 @@ import { ROLES } from './shared.tsx'
 
 const ROLE_HINTS = {
   admin: 'Can also revoke anyone, set roles, quotas and the policy, and read the whole audit log.',
-  member: 'Can run jobs, store files and invite others, within the policy.',
+  member: 'Can run jobs, store files and add their own machines, within the policy.',
   node: 'Lends machines, but cannot use the grid. Their jobs are cancelled.',
 }
 
