@@ -7,7 +7,7 @@ import type { Layer } from './schema.ts'
 type Table = Readonly<Record<string, unknown>>
 
 /**
- * Puts a fleet profile's settings and sensors below the owner's layers. Unlike between those, a plugin's settings are
+ * Puts a fleet profile's settings and sensors below the owner's layers. A plugin's settings are
  * merged key by key. Also returns the profile's entries that lose. Throws `CONFIG_MALFORMED`.
  */
 export function addManagedLayer(

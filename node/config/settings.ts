@@ -6,6 +6,7 @@ import { withEphemeralLayer } from './ephemeral.ts'
 import { configFilesIn, requireOneConfigFile } from './file-names.ts'
 import { SETTING_KEYS, type SettingKey, type SettingTexts } from './keys.ts'
 import { parseLabel, type Warn } from './label.ts'
+import { withMergedPlugins } from './merged-plugins.ts'
 import { defaultPaths, type Environment } from './paths.ts'
 import type { PluginCatalog } from './plugin-catalog.ts'
 import type { Layer } from './schema.ts'
@@ -44,8 +45,8 @@ export interface SettingsSources {
 }
 
 /**
- * Merges settings in order of precedence: flags, environment, user file, system file. `labels`, `sensors` and `plugins`
- * are merged by name. Throws `CONFIG_MALFORMED` or `FILE_UNREADABLE`.
+ * Merges settings in order of precedence: flags, environment, user file, system file. `labels` and `sensors` are merged
+ * by name, and `plugins` at every depth. Throws `CONFIG_MALFORMED` or `FILE_UNREADABLE`.
  *
  * If only directories are set, neither the YAML parser nor the schemas are loaded, because loading them takes longer
  * than a typical client request.
@@ -62,7 +63,7 @@ export async function loadSettings(sources: SettingsSources): Promise<Settings> 
   const context = sources.context?.id === undefined ? undefined : sources.context
   const contextFiles = context ? findFiles([contextDataDir(context, sources.env)], sources) : []
   const given = [flags, ...(context ? await contextLayers(context, contextFiles, shared, sources) : shared)]
-  const own = withEphemeralLayer(given, sources.warn)
+  const own = withEphemeralLayer(withMergedPlugins(given), sources.warn)
   const { managed } = sources
   const merged = managed && (await import('./managed.ts')).addManagedLayer(own, managed)
   const layers = merged?.layers ?? own

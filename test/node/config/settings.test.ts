@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { loadSettings, SETTING_KEYS, type SettingTexts } from '../../../node/config/index.ts'
+import { withMergedPlugins } from '../../../node/config/merged-plugins.ts'
 
 let home: string
 
@@ -79,6 +80,19 @@ describe('setting precedence', () => {
   test('a plugin can be configured, enabled without settings or disabled', async () => {
     write('plugins:\n  aem: false\n  some-package: { slots: 4 }\n  other:\n')
     expect((await settings()).plugins).toEqual({ 'some-package': { slots: 4 }, other: {} })
+  })
+
+  test.each([
+    [
+      { cores: 2, isolation: { hideGpus: true } },
+      { cores: 2, isolation: { hideGpus: true, network: 'none' } },
+    ],
+    [{ isolation: { network: 'private' } }, { isolation: { network: 'private' } }],
+    [null, { isolation: { network: 'none' } }],
+    [false, false],
+  ])("a user's plugin settings %j change only what they name of the system's", (aem, merged) => {
+    const system = { plugins: { aem: { isolation: { network: 'none' } } } }
+    expect(withMergedPlugins([{}, { plugins: { aem } }, system])[0]).toEqual({ plugins: { aem: merged } })
   })
 
   test('accepts an empty file', async () => {
