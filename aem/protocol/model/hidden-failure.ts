@@ -4,10 +4,13 @@ import { describeExit } from './exit-text.ts'
 
 /**
  * Makes the view of a job that members other than its owner and the admins get. The text of a failure, a cancellation
- * or a warning can quote a URL, a path or a build's output, so it is replaced. States, exit codes and signals remain.
+ * or a warning can quote a URL, a path or a build's output, so it is replaced, as is the data of custom events. States, exit codes and signals remain.
  */
 
-const HIDDEN = 'only its owner and admins see why'
+const ONLY_OWNER = 'only its owner and admins see'
+const HIDDEN = `${ONLY_OWNER} why`
+/** The events that `publicEvent` presents as custom ones. */
+const OWN_EVENTS = ['activated', 'updated']
 
 /** Matches a reason up to where it starts to quote a failure. */
 const BEFORE_FAILURE =
@@ -56,6 +59,10 @@ export function hideEventFailure(given: JobEvent): JobEvent {
     case 'checkpoint-failed':
     case 'resized':
       return event.reason === undefined ? event : { ...event, reason: HIDDEN }
+    case 'sent':
+      return !event.data || (OWN_EVENTS.includes(event.name) && event.fromUnit === undefined)
+        ? event
+        : { ...event, data: `${ONLY_OWNER} this` }
     case 'unit-exited':
       return { ...event, exit: hideExitReason(event.exit) }
     case 'compacted':
@@ -73,7 +80,7 @@ export function hideExitReason(exit: UnitExit): UnitExit {
 
 /** Returns whether something has been taken from a job or an event. */
 export function hasHiddenFailure(shown: JobEvent | ExplainedJob): boolean {
-  return JSON.stringify(shown).includes(HIDDEN)
+  return JSON.stringify(shown).includes(ONLY_OWNER)
 }
 
 function hideUnitFailure<Unit extends ExplainedUnit>(unit: Unit): Unit {

@@ -1,6 +1,7 @@
-import { asRoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import {
   elementReader,
+  hasHiddenFailure,
   hideEventFailure,
   parseElementId,
   publicEvent,
@@ -20,6 +21,7 @@ import {
 } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { jobOf } from './in-job.ts'
+import { nodesOf } from './job-nodes.ts'
 import type { JobLocation, JobResolver } from './job-resolver.ts'
 import type { StaleJobs } from './stale-jobs.ts'
 
@@ -91,7 +93,11 @@ export class EventApi {
       let next = query.from
       try {
         const events = eventStream(id, (from) => agent.events(id, from), growth, { ...query, signal })
-        for await (const event of asSeenByCaller(await agent.find(id), events)) {
+        const view = await agent.find(id)
+        // A worker reads custom events for the job's programs, and has the description anyway.
+        const { peer } = call.caller
+        const isForUnit = peer !== undefined && call.viewer === view.owner && nodesOf(view, agent).includes(peer)
+        for await (const event of isForUnit ? events : asSeenByCaller(view, events)) {
           next = event.number + 1
           yield publicEvent(event)
         }
@@ -105,10 +111,12 @@ export class EventApi {
 
   /** Streams the custom events of the caller's job, optionally filtered by name, up to `count` or the job's end. */
   async sent({ from, name, count }: SentQuery, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
-    const location = await this.#resolver.resolve(jobOf(call.caller).id, call)
+    const { id, owner = '' } = jobOf(call.caller)
+    const location = await this.#resolver.resolve(id, call)
+    const asOwner = { ...call, caller: { ...call.caller, member: { id: owner, name: '' } } }
     const element = parseElementId(location.id)?.element
     const query = { from: element === undefined ? from : 1, follow: true }
-    const events = await this.#events({ ...location, id: submittedIdOf(location.id) }, query, call)
+    const events = await this.#events({ ...location, id: submittedIdOf(location.id) }, query, asOwner)
     const own = (signal: AbortSignal): AsyncIterable<JobEvent> =>
       element === undefined ? events(signal) : eventsOfElement(events(signal), element, from)
     return jsonLines((signal) => sentIn(own(signal), { names: name?.split(','), count }), call.signal)
@@ -135,6 +143,7 @@ async function* sentIn(
   let left = count
   for await (const event of events) {
     if (event.type !== 'sent' || names?.includes(event.name) === false) continue
+    if (hasHiddenFailure(event)) throw new RoostError('CONFLICT', 'the job no longer runs on this node')
     yield event
     if (--left === 0) return
   }

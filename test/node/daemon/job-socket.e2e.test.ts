@@ -111,7 +111,7 @@ describe('a job', () => {
   })
 
   test('waits for an event from its owner on another node, and replies with one', async () => {
-    const [first] = grid as [Member]
+    const [first, second] = grid as [Member, Member]
     const { id, socketPath, end } = await startJob('true')
     const waiting = ask(socketPath, 'GET', '/aem/events?name=go,stop&count=1')
     await first.machine.run('event', id, 'other', 'not this')
@@ -124,7 +124,22 @@ describe('a job', () => {
     const { stdout } = await first.machine.run('events', id)
     expect(stdout).toMatch(/sent +go: north/)
     expect(stdout).toMatch(/sent +gone by unit 0: far/)
+    const ofOther = (await second.machine.run('events', id)).stdout
+    expect(ofOther).toMatch(/sent +go: only its owner/)
+    expect(ofOther).not.toMatch(/north|: far/)
   })
+
+  test.each([{ nodes: 2 }, { array: '0-1' }])(
+    'receives the data of an event away from its controller: %j',
+    async (size) => {
+      const [{ machine }] = grid as [Member]
+      const listen = `curl -fsS --unix-socket "$ROOST_SOCKET" 'http://roost/aem/events?name=go&count=1' | grep north`
+      const { id } = await machine.ask('/v1/jobs', { job: { run: `echo up; ${listen}`, cores: 1, ...size } })
+      await until('both have started', async () => (await machine.run('logs', id)).stdout.match(/up/g)?.length === 2)
+      await machine.json('event', id, 'go', 'north')
+      expect(await machine.run('wait', id)).toMatchObject({ status: 0 })
+    },
+  )
 
   test('cannot exceed its publication limit', async () => {
     const { socketPath, end } = await startJob('true')
