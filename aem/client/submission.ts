@@ -9,7 +9,7 @@ import {
   type Plain,
 } from '../../overlay/index.ts'
 import type { CommandContext, SignedStatement } from '../../overlay/contract/index.ts'
-import { inLocalTime } from '../../lib/terminal/index.ts'
+import { inLocalTime, noteOwnService } from '../../lib/terminal/index.ts'
 import {
   malformedJob,
   readDescription,
@@ -76,6 +76,8 @@ export async function submitDescription(
 ): Promise<SubmittedJob> {
   const submitted = await submitJob(context, job)
   context.last.set(kind, submitted.id)
+  const { service } = readDescription(job.raw)
+  if (service) noteOwnService(context, service.name)
   if (submitted.lacks !== undefined) context.output.progress(inLocalTime(submitted.lacks), 'warning')
   return submitted
 }

@@ -18,6 +18,7 @@ export {
 export { barText, ProgressLine } from './progress-line.ts'
 export { ask, askPassword, confirmCommand, oneLine } from './confirm.ts'
 export { linesOf } from './lines.ts'
+export { isOwnService, noteOwnService } from './own-services.ts'
 export { printable, printableJson, printableLine, writeExport } from './printable.ts'
 export { decodeText, readTextFile } from './text-file.ts'
 export { widthOf } from './width.ts'

@@ -6,13 +6,14 @@ import {
   asRoostError,
   resolveMemberId,
 } from '../../../overlay/index.ts'
+import { isOwnService } from '../../../lib/terminal/index.ts'
 import type { ApplicationReport, Status } from '../../api/index.ts'
 import type { Session } from '../session.ts'
 
 /** An application's name and owner, resolved from `NAME` or `OWNER/NAME`. */
 export interface OwnedName {
   readonly name: string
-  /** A member, job or node id, or `ANY_OWNER`. For a bare name, the daemon chooses. */
+  /** A member, job or node id, or `ANY_OWNER`. For a bare name that has never been the user's, the daemon chooses. */
   readonly owner?: string
 }
 
@@ -23,7 +24,7 @@ export interface OwnedName {
 export async function ownedName(session: Session, text: string): Promise<OwnedName> {
   const slash = text.indexOf('/')
   const name = text.slice(slash + 1)
-  if (slash === -1) return { name }
+  if (slash === -1) return isOwnService(session, name) ? { name, owner: await requireOwn(session, name) } : { name }
   const ownerText = text.slice(0, slash)
   if (ownerText === ANY_OWNER) return { name, owner: ownerText }
   if (ownerText === '@last') return { name, owner: lastJob(session) }
@@ -34,6 +35,15 @@ export async function ownedName(session: Session, text: string): Promise<OwnedNa
   if (matching.length > 1) throw ambiguousOwnerError(name, matching)
   if (matching[0] === undefined) throw notPublished(text)
   return { name, owner: matching[0] }
+}
+
+/** Returns the user's owner id. Throws `APPLICATION_NOT_FOUND` if only others publish the name now. */
+async function requireOwn(session: Session, name: string): Promise<string> {
+  const [own, owners] = await Promise.all([localOwnerId(session), ownersOf(session, name)])
+  if (owners.length === 0 || owners.includes(own)) return own
+  throw new RoostError('APPLICATION_NOT_FOUND', `your application ${name} is not available`, {
+    hint: `to use another owner's, write OWNER/${name}; \`roost app find\` lists them`,
+  })
 }
 
 /** Returns the owner id under which this user publishes: the user's id, or the node's if the user is not a member. */

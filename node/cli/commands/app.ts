@@ -18,7 +18,7 @@ import {
   loadMemberNames,
   type MemberNames,
 } from '../../../overlay/index.ts'
-import { parseCount, unitDurationFlagMs } from '../../../lib/terminal/index.ts'
+import { noteOwnService, parseCount, unitDurationFlagMs } from '../../../lib/terminal/index.ts'
 import { parseLabel } from '../../config/index.ts'
 import type {
   ApplicationReport,
@@ -59,6 +59,7 @@ export async function publishApplication(session: Session, [name]: readonly stri
     ...request,
     ...signed,
   })
+  if (!unitSocketPath(session)) noteOwnService(session, name!)
   session.output.document(published)
   session.output.progress(`published ${name}; remove it with \`roost app rm ${name}\``)
   session.output.progress(await audienceText(session, published))

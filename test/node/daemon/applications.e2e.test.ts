@@ -135,6 +135,10 @@ describe('an application', () => {
     await first.machine.json('app', 'rm', 'till')
     // Only one owner remains, so the name is unambiguous.
     expect(await leadsTo(third, 'till')).toBe(`${theirs.owner}/till`)
+    // For its former owner, the name keeps its meaning.
+    expect((await first.machine.run('app', 'connect', 'till')).stderr).toContain(
+      'your application till is not available',
+    )
     await second.machine.json('app', 'rm', 'till')
   })
 
