@@ -39,5 +39,5 @@ export {
   type HeaderOf,
   type Validators,
 } from './preconditions.ts'
-export { isOwnUser, socketOwner } from './socket-owner.ts'
+export { isOwnUser, mayUseForwardedPort, socketOwner } from './socket-owner.ts'
 export { FAR_ADDRESSES, isHostOnly, UPLINK_RULES } from './host-only.ts'

@@ -290,6 +290,7 @@ export function createProgram(session: Session): Command {
     .addHelpText('after', examples('app connect web 9000'))
     .argument('<name>', 'NAME for your own application, or OWNER/NAME')
     .argument('[port]', 'the local port (default: any free port)')
+    .option('--any-user', 'let every Unix user of this machine use the port, with your rights')
     .action(lazily(actions.connectApplication))
 
   const dev = program
@@ -408,7 +409,8 @@ function examples(...commands: readonly string[]): string {
 }
 
 function networkOption(): Option {
-  const about = "what other members' jobs can reach; internet (the default) leaves out your LAN and VPN, private does not"
+  const about =
+    "what other members' jobs can reach; internet (the default) leaves out your LAN and VPN, private does not"
   return new Option('--network <kind>', about).choices(JOB_NETWORKS).conflicts('client')
 }
 

@@ -68,7 +68,10 @@ export function anonymousFetch(
 async function signHeader({ node, grid: { fingerprint } }: ChosenDaemon, userDir: string): Promise<string> {
   const user = userIn(await openUser(userDir), fingerprint)
   await renewCertificate(user, fingerprint)
-  const signed = await signStatement(user, fingerprint, { action: GUEST_ACTION, body: { node } })
+  const signed = await signStatement(user, fingerprint, {
+    action: GUEST_ACTION,
+    body: { node, uid: process.getuid?.() },
+  })
   return Buffer.from(encode(signed as unknown as Plain)).toString('base64')
 }
 

@@ -1,8 +1,8 @@
 import { shape, type ShapeOf } from '../env/index.ts'
 
-/** The action that another Unix user signs, with the body `{ node }`, to identify themselves to a shared daemon. */
+/** The action that another Unix user signs, to identify themselves to a shared daemon. Their forwarded ports serve `uid`. */
 export const GUEST_ACTION = 'daemon.use'
-export const guestBodyShape = shape.record({ node: shape.peerId })
+export const guestBodyShape = shape.record({ node: shape.peerId, uid: shape.optional(shape.integer()) })
 /** The header that carries that request, as base64-encoded CBOR. */
 export const GUEST_HEADER = 'roost-guest'
 /** The context in which a node signs the uid and the path of its shared socket, so that a proxy cannot pose as it. */

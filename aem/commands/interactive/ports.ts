@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { mayUseForwardedPort } from '../../../lib/http/index.ts'
 import { asRoostError, RoostError, Semaphore } from '../../../overlay/index.ts'
 import { NETWORK_ID_SCRIPT, type PortMapping } from '../../protocol/index.ts'
 import { connect, Session, SESSIONS_COUNT_MAX, type Connection, type Target } from './session.ts'
@@ -30,6 +31,11 @@ export async function forwardPorts(target: Target, ports: readonly PortMapping[]
   const { output } = target.context
   const sessions = new Semaphore(SESSIONS_COUNT_MAX)
   const isHere = await sharesLoopback(target)
+  const admits = async (socket: Socket): Promise<boolean> => {
+    if (await mayUseForwardedPort(socket)) return true
+    output.progress('refused a connection that does not belong to your Unix user', 'warning')
+    return false
+  }
   const forwarded: PortMapping[] = []
   for (const port of ports) {
     if (isHere && port.local === port.remote) {
@@ -37,7 +43,7 @@ export async function forwardPorts(target: Target, ports: readonly PortMapping[]
       forwarded.push(port)
       continue
     }
-    const local = await forwardPort(target, port, { sessions })
+    const local = await forwardPort(target, port, { sessions, admits })
     output.progress(`forwarding 127.0.0.1:${local} to port ${port.remote} of the job`)
     forwarded.push({ ...port, local })
   }
@@ -46,8 +52,8 @@ export async function forwardPorts(target: Target, ports: readonly PortMapping[]
 
 interface ForwardOptions {
   readonly sessions?: Semaphore
-  /** Decides whether a connection is forwarded or closed. Default: all are forwarded. */
-  readonly admits?: (socket: Socket) => Promise<boolean>
+  /** Decides whether a connection is forwarded or closed. */
+  readonly admits: (socket: Socket) => Promise<boolean>
 }
 
 /** Forwards one port until the target's signal aborts. Returns the local port. */
@@ -60,7 +66,7 @@ export async function forwardPort(
   const forwarder = new Forwarder(target, port.remote)
   server.on('connection', async (socket) => {
     socket.on('error', () => socket.destroy())
-    if (admits && !(await admits(socket))) socket.destroy()
+    if (!(await admits(socket))) socket.destroy()
     else await sessions.run(() => forwarder.forward(socket))
   })
   return (server.address() as AddressInfo).port

@@ -113,6 +113,9 @@ export const tunnelRequestSchema = z
         '`any` accepts every owner. Default: you if you publish the name, or else the only owner who lets you connect. The tunnel stays with that owner.',
     }),
     node: z.string().min(1).max(64).optional().openapi({ description: 'Connect only to the node with this id.' }),
+    anyUser: z.boolean().optional().openapi({
+      description: "Let every Unix user of this machine connect. By default, only the caller's and root can.",
+    }),
     once: z.boolean().optional().openapi({
       description: 'Stop listening after the first connection, which lasts until the client disconnects.',
     }),

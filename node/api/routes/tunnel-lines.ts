@@ -17,6 +17,8 @@ export type OpenTunnel = (
     readonly node?: string | undefined
     /** Whether the port accepts just one connection. */
     readonly once?: boolean | undefined
+    /** Whether other Unix users than the caller may connect. */
+    readonly anyUser?: boolean | undefined
     /** The member who asks, if any. */
     readonly member?: string | undefined
     /** That member's proof, if they are another Unix user than the daemon's. */

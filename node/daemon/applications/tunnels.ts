@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { mayUseForwardedPort } from '../../../lib/http/index.ts'
 import type { Log, SignedStatement } from '../../../overlay/contract/index.ts'
 import {
   ANY_OWNER,
+  guestBodyShape,
   RoostError,
   asRoostError,
   isPolicyDenial,
@@ -112,6 +114,7 @@ class Listener {
   readonly #parts: TunnelParts
   readonly #name: string
   readonly #guest: SignedStatement | undefined
+  readonly #admitsAnyUser: boolean
   readonly #node: string | undefined
   /**
    * The owner of the target application. It is fixed when the port opens, so that another owner who publishes the same
@@ -128,8 +131,13 @@ class Listener {
   #copies: readonly SignedApplicationRecord[] | undefined
   #resolved: { readonly atMs: number; readonly records: Promise<readonly SignedApplicationRecord[]> } | undefined
 
-  constructor(parts: TunnelParts, name: string, { owner, node, once, guest, onEvent }: Parameters<OpenTunnel>[1]) {
+  constructor(
+    parts: TunnelParts,
+    name: string,
+    { owner, node, once, anyUser, guest, onEvent }: Parameters<OpenTunnel>[1],
+  ) {
     this.isSingleUse = once === true
+    this.#admitsAnyUser = anyUser === true
     this.#node = node
     this.#parts = parts
     this.#name = name
@@ -213,10 +221,19 @@ class Listener {
     const closed = new AbortController()
     socket.once('close', () => closed.abort())
     const signal = AbortSignal.any([closed.signal, this.#ending.signal, AbortSignal.timeout(CONNECT_MS_MAX)])
+    if (!this.#admitsAnyUser) await this.#requireOpener(socket)
     const { target, stream } = await (this.#copies ? this.#reachService(signal) : this.#reach(signal))
     if (socket.destroyed) return void stream.destroy()
     this.#onEvent({ type: 'connected', node: target.publisher, instance: target.request.instance })
     joinStreams(socket, stream)
+  }
+
+  async #requireOpener(socket: Socket): Promise<void> {
+    const uid = this.#guest && guestBodyShape(this.#guest.statement.body, 'body').uid
+    if (await mayUseForwardedPort(socket, uid)) return
+    throw new RoostError('DENIED', 'the connection does not belong to your Unix user', {
+      hint: 'to let every user of this machine use the port, add --any-user',
+    })
   }
 
   /** Connects to the first endpoint that accepts. */

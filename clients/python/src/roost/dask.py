@@ -109,7 +109,8 @@ def _start_scheduler(grid: Grid, pool: Executor, security: Security, options: di
     """Starts the scheduler on the calling thread, where Ctrl-C and errors reach the user unchanged."""
     service = f"dask-scheduler.{uuid.uuid4().hex}"
     address = pool.submit(start_scheduler, service, security, options).result()
-    tunnel = retry(lambda: Tunnel(grid.api, f"/applications/{service}/tunnel", owner=pool.jobs[0].id))
+    # The daemon may belong to another Unix user, and mutual TLS guards the connections.
+    tunnel = retry(lambda: Tunnel(grid.api, f"/applications/{service}/tunnel", owner=pool.jobs[0].id, anyUser=True))
     return {"pool": pool, "address": address, "tunnel": tunnel}
 
 

@@ -161,7 +161,9 @@ class Launcher:
         with ExitStack() as stack:
             # Any node can claim to publish for a job. Naming the node keeps others out of the connection's path.
             route = f"/applications/{SERVICE}.{job.id}/tunnel"
-            tunnel = stack.enter_context(Tunnel(self._api, route, owner=job.id, node=node.id, once=True))
+            # The daemon may belong to another Unix user, and the key guards the connection.
+            tunnel = Tunnel(self._api, route, owner=job.id, node=node.id, once=True, anyUser=True)
+            stack.enter_context(tunnel)
             try:
                 sock = stack.enter_context(socket.create_connection(("127.0.0.1", tunnel.port)))
                 tunnel._require_connected()
