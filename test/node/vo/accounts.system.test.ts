@@ -164,7 +164,7 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
     )
   })
 
-  test("without --via, the inviter's daemon is used only by a user who asks for none of their own", async () => {
+  test("without --via, a script does not become the guest of its inviter's daemon", async () => {
     await ok(alice, 'node', 'guests', 'on')
     const unset = { ...settings, ROOST_NAME: '', ROOST_PORT: '', ROOST_LISTEN: '', ROOST_API_PORT: '' }
     const joinAs = async (name: string, options: OwnerOptions) => {
@@ -183,9 +183,13 @@ describe.skipIf(NO_OWNERS)('one person on several machines, and several people o
         false,
         'because you set port in',
       ],
-      ['finn', { settings: unset }, true, 'alice can see the files, secrets and volume keys'],
     ] as const)
       expect(await joinAs(name, options)).toEqual({ isGuest, stderr: expect.stringContaining(note) })
+    const finn = await grid.user('finn', { settings: unset })
+    const { ticket } = await alice.json('invite')
+    await expect(finn.json('join', ticket)).rejects.toThrow('alice can see the files, secrets and volume keys')
+    await ok(finn, 'join', ticket, '--via', 'alice')
+    await ok(finn, 'leave')
   })
 
   test('the owner of a shared daemon is told what leaving means for its guests', async () => {

@@ -105,18 +105,28 @@ export async function chooseSharedDaemon(
 
 /**
  * Decides whether to use a shared daemon that the user has not named, instead of starting their own. Their settings
- * decide first, and then their answer on a terminal. A script gets the shared daemon.
+ * decide first, and then their answer on a terminal. A script gets root's, because root sees everything anyway. For
+ * any other, it must choose.
  */
 export async function acceptsSharedDaemon(
   { host: { env }, globals, output, signal }: Session,
-  { account }: SharedDaemon,
+  { account, uid }: SharedDaemon,
 ): Promise<boolean> {
   const setting = await findOwnSetting(DAEMON_SETTINGS, { env, configFile: globals.config })
   if (setting !== undefined) {
     output.progress(`starting your own daemon, because you set ${setting}; \`--via ${account}\` would use a shared one`)
     return false
   }
-  if (output.json || !process.stdin.isTTY || !process.stderr.isTTY) return true
+  if (output.json || !process.stdin.isTTY || !process.stderr.isTTY) {
+    if (uid === 0) return true
+    throw new RoostError(
+      'USAGE',
+      `${account} shares a daemon on this machine; if you use it, ${guestTermsText(account)}`,
+      {
+        hint: `add \`--via ${account}\` to use it, or \`--port 0\` to start your own`,
+      },
+    )
+  }
   const question = `${account} shares a daemon on this machine. If you use it, ${guestTermsText(account)}.\nUse it instead of starting your own? [y/N] `
   const answer = await ask(question, signal).catch((cause: unknown) => {
     throw new RoostError('CANCELLED', 'interrupted before joining', { cause })
