@@ -5,7 +5,8 @@ import { createServer, type Server } from 'node:net'
  * Tells the network relays on this machine which local ports belong to a member's units, so that these can connect to
  * each other although everything else on the machine is closed to them. A relay sends `MEMBER PORT` and receives `yes`
  * or `no`. If it adds the hexadecimal address of another machine, that machine's node is asked, and the answer is empty
- * if no node is there. The socket is abstract: the daemons of other Unix users can reach it, and isolated units cannot.
+ * if no node is there. Port 0 asks only whether a node is at that address.
+ * The socket is abstract: the daemons of other Unix users can reach it, and isolated units cannot.
  */
 
 const CONNECTIONS_COUNT_MAX = 256

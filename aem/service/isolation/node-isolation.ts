@@ -157,7 +157,8 @@ export class NodeIsolation implements OwnerRules {
       machine: this.#host.nodes?.get(this.#host.self)?.name,
       peers: order.peers,
       ports: this.#ports(),
-      ...(network !== 'private' && { scope: network, allowed: this.#addresses() }),
+      allowed: this.#addresses(),
+      ...(network !== 'private' && { scope: network }),
       ...(proxies.length > 0 && { proxies }),
     }
   }

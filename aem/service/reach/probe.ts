@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Server } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { localScopeOf } from '../../../lib/http/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
+import { BoundedMap, RoostError } from '../../../overlay/index.ts'
 import { LISTENERS_COUNT_MAX } from './messages.ts'
 
 /**
@@ -17,6 +17,7 @@ const STRAGGLERS_MS = 250
 const LISTEN_MS = 2 * CONNECT_MS
 /** How many tests this node serves at once. Further probers get `BUSY`, which counts as no result. */
 const SERVED_COUNT_MAX = 64
+const SOURCES_COUNT_MAX = 4_096
 
 /** A node's advertised host at which it has answered, and the IP address behind it. */
 export interface ReachedHost {
@@ -26,12 +27,16 @@ export interface ReachedHost {
 
 export class ProbeListeners {
   readonly #open = new Set<readonly Server[]>()
+  readonly #sources = new BoundedMap<string, true>(SOURCES_COUNT_MAX)
 
   /** Listens for a few seconds at these local addresses, and returns the ports. */
   async open(addresses: readonly string[], secret: string): Promise<number[]> {
     if (this.#open.size >= SERVED_COUNT_MAX) throw new RoostError('BUSY', 'too many connection tests in progress')
     const servers = [...new Set(addresses)].slice(0, LISTENERS_COUNT_MAX).map((host) =>
-      createServer((socket) => socket.on('error', () => socket.destroy()).end(secret, () => socket.destroy()))
+      createServer((socket) => {
+        if (socket.remoteAddress) this.#sources.renew(socket.remoteAddress, true)
+        socket.on('error', () => socket.destroy()).end(secret, () => socket.destroy())
+      })
         // Only a failure to listen matters, and that is awaited below.
         .on('error', () => {})
         .listen({ host, port: 0, ipv6Only: true })
@@ -43,6 +48,11 @@ export class ProbeListeners {
     const ports = servers.flatMap((server) => (server.address() as AddressInfo | null)?.port ?? [])
     if (ports.length === 0) throw new RoostError('BUSY', 'cannot listen for a connection test')
     return ports
+  }
+
+  /** Returns the addresses from which tests have come. A node does not advertise all of its own, nor that of its NAT. */
+  sources(): string[] {
+    return [...this.#sources.keys()]
   }
 
   stop(): void {

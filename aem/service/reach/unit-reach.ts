@@ -105,9 +105,11 @@ export class UnitReach {
   /**
    * Checks whether a port at an address belongs to a member's units. Resolves to undefined unless the address is proven to
    * be that of a node, which may run another job of the member, such as Dask's scheduler. A node can advertise any address.
+   * With port 0, checks only whether connections from the address come from a node.
    */
   readonly findPeerPort = async (member: string, port: number, addressHex: string): Promise<boolean | undefined> => {
     const isSought = (address: string): boolean => bytesOfAddress(address)?.toString('hex') === addressHex
+    if (port === 0) return this.#nodeAddresses(member).some(isSought)
     const mayHaveIt = (host: string | undefined): boolean => host !== undefined && (!isIP(host) || isSought(host))
     const peers = this.#ordersOf(member).flatMap((order) => {
       const chosen = unitHostsOf(order, this.hostOf)
@@ -195,6 +197,12 @@ export class UnitReach {
     const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body), signal }
     const response = await this.#dependencies.controllers.ask(node, `/reach/${what}`, init)
     return schema.parse(await boundedJson(response, REPLY_BYTES_MAX))
+  }
+
+  #nodeAddresses(member: string): string[] {
+    const live = this.#dependencies.host.nodes.list().filter(({ state }) => state === 'alive' || state === 'suspect')
+    const nodes = [...live.map(({ id }) => id), ...this.#ordersOf(member).flatMap(({ peers }) => peers)]
+    return [...this.#listeners.sources(), ...nodes.flatMap((node) => this.#advertisedBy(node))]
   }
 
   #advertisedBy(node: PeerId): string[] {

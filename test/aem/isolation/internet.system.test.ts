@@ -239,6 +239,18 @@ for port in [80, 80, *range(1, 100)]: socket.socket().connect_ex(('10.1.2.3', po
       })
       await alice.json('cancel', server)
 
+      // The router is on the LAN, but it is no node.
+      const guest = await submit({ run: [PYTHON, ...serve, '7202'], where: 'Name == "bob-pc"' })
+      await until('the guest listens', async () => (await alice.run('logs', guest)).stdout.includes('Serving'))
+      const answerAt = async (host: TestHost): Promise<string> =>
+        (await promisify(execFile)(...on(host, PYTHON, '-c', CLIENT, `${addressOf(lender)} 7202`))).stdout
+      expect(await answerAt(submitter)).toContain('tcp')
+      expect(await answerAt(router)).not.toContain('tcp')
+      await until('the job is told', async () =>
+        (await alice.run('logs', guest)).stderr.includes(`from ${addressOf(router)}, which is no node`),
+      )
+      await alice.json('cancel', guest)
+
       internet.allowOnly(lender, 'input', 7400)
       const gang = await submit({ run: [PYTHON, '-c', UNIT], nodes: 2 })
       await until('the gang waits', async () =>

@@ -16,9 +16,12 @@ sub endpoint_text {
   '[' . (join(':', map { sprintf '%x', $_ } unpack 'n8', $ip) =~ s/(^|:)0(:0)+(:|$)/::/r) . "]:$port";
 }
 
+# Port 0 stands for a connection from that address.
 sub describe_refusal {
   my ($ip, $port) = @_;
   my ($endpoint, $machine) = (endpoint_text($ip, $port), "@{ $settings{machine} }" || 'this machine');
+  my $source = $endpoint =~ s/^\[|\]?:0$//gr;
+  return "$machine refused a connection to this job from $source, which is no node of the grid; its owner can allow it with `roost node share $source`" if !$port;
   my $refused = "$machine refused this job a connection to $endpoint";
   return "$refused; link-local addresses are never open to other members' jobs" if is_link_local $ip;
   return "$refused; its owner can open it with `roost node share $endpoint`" if is_remote $ip;

@@ -10,7 +10,7 @@ sub DAEMON_TIMEOUT_S() { 10 }
 
 # The number of connections that may still hold output of the unit, and when any of it was last sent.
 my ($sending_count, $sent_at) = (0, 0);
-my (%udp, %exposed, $neighbours);
+my (%udp, %exposed, %is_node, $neighbours);
 
 sub reset_connections { setsockopt $_, SOL_SOCKET, SO_LINGER, pack 'ii', 1, 0 for @_; discard @_ }
 
@@ -216,12 +216,24 @@ sub reserve_port {
   $port;
 }
 
+# Checks whether a machine may connect to the unit: this one, a node of the grid, or one that the owner shares with jobs.
+sub may_connect {
+  my ($ip) = @_;
+  return 1 if $is_node{$ip} || is_loopback($ip) || (grep { $_ eq $ip } @host_ips) || is_listed allowed => $ip, 0;
+  ask_daemon($settings{node}[0], 0, unpack 'H*', $ip) eq 'yes' or return 0;
+  $is_node{$ip} = 1;
+}
+
 sub accept_connection {
   my ($listener) = @_;
   # Without a free descriptor, the listener stays readable.
   my $peer = accept my $outer, $listener or return select undef, undef, undef, 0.01;
   fcntl $outer, F_SETFL, NONBLOCK;
   my ($ip) = unpack_address $peer;
+  if (!may_connect $ip) {
+    reset_connections $outer;
+    return explain_refusal $ip, 0;
+  }
   add_route $ip, $outer;
   my $inner = stand_in STREAM, $ip, 0;
   start_connect $inner, getsockname $outer;
