@@ -183,7 +183,7 @@ export function createProgram(session: Session): Command {
     .addOption(
       new Option(
         '--role <role>',
-        '`node` only lends, `member` adds the account there as a member, `self` logs it in as you (the default if you may not invite)',
+        '`node` only lends, `member` adds the account there as a member, `self` logs it in as you',
       )
         .choices(['node', 'member', 'self'])
         .default('node'),

@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Command } from 'commander'
 import { EXIT, Mutex, Semaphore } from '../../../../overlay/index.ts'
 import type { NodeReport } from '../../../api/index.ts'
 import type { Flags } from '../../action.ts'
@@ -33,20 +32,14 @@ interface Deployment {
 }
 
 /** `roost deploy HOST...`: installs or upgrades roost over ssh, and joins each machine to this grid. */
-export async function deploy(
-  session: Session,
-  destinations: readonly string[],
-  flags: Flags,
-  program: Command,
-): Promise<void> {
+export async function deploy(session: Session, destinations: readonly string[], flags: Flags): Promise<void> {
   const { output, signal } = session
   const hosts = await readHosts(destinations, flags)
   // Fail before packing if there is no grid to join.
   await session.node()
   output.progress('preparing the package')
   const tarballs = await loadTarballs((flags['package'] ?? []) as readonly string[], session.host.entry)
-  const isDefault = program.commands.find((one) => one.name() === 'deploy')?.getOptionValueSource('role') === 'default'
-  const tickets = await openTickets(session, hosts.length, isDefault ? undefined : String(flags['role']))
+  const tickets = await openTickets(session, hosts.length, String(flags['role']))
   const deployment = { session, tarballs, tickets, restarts: new Mutex() }
   const semaphore = new Semaphore(PARALLEL_COUNT)
   const visit = async (host: Host): Promise<{ readonly host: string } & Outcome> => {

@@ -1,4 +1,4 @@
-import { Mutex, parseTicket } from '../../../../overlay/index.ts'
+import { Mutex, parseTicket, RoostError } from '../../../../overlay/index.ts'
 import type { PermissionsReport, TicketReport } from '../../../api/index.ts'
 import { fetchStatus, requestInvite } from '../../../client/index.ts'
 import { get, send } from '../../request.ts'
@@ -18,15 +18,14 @@ export interface Tickets {
   close(): Promise<void>
 }
 
-/** Without a role, the hosts only lend or, if the user may not invite, become the user's own. */
-export async function openTickets(session: Session, uses: number, role: string | undefined): Promise<Tickets> {
-  if (role !== undefined) return role === 'self' ? loginTickets(session) : sharedTicket(session, uses, role)
+/** Hosts get the user's own identity only if the role `self` asks for that. */
+export async function openTickets(session: Session, uses: number, role: string): Promise<Tickets> {
+  if (role === 'self') return loginTickets(session)
   const { member, invite } = await get<PermissionsReport>(session, '/vo/permissions')
-  if (member || !invite) return sharedTicket(session, uses, 'node')
-  session.output.progress(
-    'you may not invite, so new hosts join as your own machines: their accounts are logged in as you',
-  )
-  return loginTickets(session)
+  if (member || !invite) return sharedTicket(session, uses, role)
+  throw new RoostError('DENIED', invite.message, {
+    hint: `if the hosts are yours, add \`--role self\`, which logs them in as you; otherwise ${invite.hint}`,
+  })
 }
 
 async function sharedTicket(session: Session, uses: number, role: string): Promise<Tickets> {

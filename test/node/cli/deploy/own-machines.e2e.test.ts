@@ -34,7 +34,9 @@ test('a member deploys machines of their own, but none for others', { timeout: 1
 
   for (const role of ['node', 'member'])
     expect((await member.run(...deploy, '--role', role)).stderr).toContain('roost vo inviters add')
-  expect(await member.run(...deploy)).toMatchObject({ status: 0, stderr: expect.stringContaining('your own machines') })
+  expect((await member.run(...deploy)).stderr).toContain('--role self')
+  deploy.push('--role', 'self')
+  expect(await member.run(...deploy)).toMatchObject({ status: 0 })
   const { id } = (await member.ask('/vo/sessions')).member
   expect((await host.ask('/vo/sessions')).member.id).toBe(id)
   expect((await member.ask('/vo/members')).members).toHaveLength(2)
