@@ -98,7 +98,7 @@ export interface RoostClient extends FileBytes {
   /** Lists unfinished jobs, or `all`, newest first. Check `unreached` and `isWhole` for what may be missing. */
   listJobs(options?: { readonly all?: boolean; readonly labels?: Readonly<Record<string, string>> }): Promise<JobList>
   topic<Data = unknown>(name: string, options?: { readonly space?: string }): Topic<Data>
-  /** The shared objects of the space `default`. */
+  /** The shared objects of your default space, which only you and your jobs can use. */
   readonly objects: Objects
   objectsIn(space: string): Objects
   /** Calls a route of the plain API, such as `/xfs/files/home/a.csv`. Inside a job, it uses the job's socket. */

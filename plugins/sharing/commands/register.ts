@@ -101,7 +101,7 @@ function registerObjects(object: Command, context: CommandContext): void {
 }
 
 function registerSpaces(space: Command, context: CommandContext): void {
-  declare(space, 'create', 'create a space of your own', 'lab', 'lab --others read')
+  declare(space, 'create', 'create a space, which only you can use unless you add --others', 'lab', 'lab --others read')
     .argument('<name>', 'space name')
     .option('--others <access>', `${OTHERS} (default: none)`)
     .option('--force', 'create it even if machines that are down may have it; for admins')
@@ -130,7 +130,10 @@ function declare(parent: Command, name: string, description: string, ...examples
 }
 
 function inSpace(...args: Parameters<typeof declare>): Command {
-  return declare(...args).option('-s, --space <name>', 'the space to use (default: the one that all members share)')
+  return declare(...args).option(
+    '-s, --space <name>',
+    'the space to use (default: your own, which only you and your jobs can use)',
+  )
 }
 
 function asStream(command: Command): Command {

@@ -1,6 +1,6 @@
 export * from './limits.ts'
 export type * from './messages.ts'
-export { SPACE_NAMES } from './space-names.ts'
+export { PERSONAL_NAMES, SPACE_NAMES, spaceNameOf, type SpaceAddress } from './space-names.ts'
 export { SpaceClient } from './space-client.ts'
 export { SpaceHost, WAIT_MS } from './space-host.ts'
 export { objectNotFound, type SpaceState } from './space-state.ts'

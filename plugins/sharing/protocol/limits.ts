@@ -1,7 +1,11 @@
 /** The kind of the replica groups that hold spaces. */
 export const SPACE_KIND = 'space'
-/** The space that is created on first use. It has no owner. */
+/** Each member's name for their personal space, which is created on first use. */
 export const DEFAULT_SPACE = 'default'
+/** The group that holds all personal spaces, so that a further member needs no further replicas and no majority. */
+export const PERSONAL_GROUP = 'default-of-each-member-1'
+/** The name of the space in the group `default`, which all members shared before 0.5. No other space can have it. */
+export const OLD_DEFAULT_SPACE = 'old_default'
 export const SPACE_NAME = /^[a-z0-9](?:[a-z0-9-]{0,22}[a-z0-9])?$/
 
 export const KEY_CHARS_MAX = 256
@@ -22,7 +26,7 @@ export const OBJECTS_BYTES_MAX = 64 * 1024 ** 2
 export const HISTORY_COUNT_MAX = 10_000
 export const HISTORY_WEIGHT_MAX = 8 * 1024 ** 2
 
-/** The limit on a grid's spaces. Concurrent creations can exceed it. */
+/** The limit on a grid's spaces, without the personal ones. Concurrent creations can exceed it. */
 export const SPACES_COUNT_MAX = 100
 /** The limit on a grid's space names. A removed space keeps its empty group, and a node hosts at most 1,024 groups. */
 export const SPACE_NAMES_COUNT_MAX = 500

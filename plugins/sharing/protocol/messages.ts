@@ -16,7 +16,7 @@ const versions = batch(shape.record({ key, version: revision }))
 const by = shape.peerId
 const origin = { by, job: shape.optional(shape.text(64)), wallMs: shape.integer() }
 
-export const spaceCommand = shape.union({
+const commands = {
   create: shape.record({ by, others, isOwned: shape.boolean }),
   configure: shape.record({ by, others }),
   remove: shape.record({ by, isForced: shape.boolean }),
@@ -34,6 +34,13 @@ export const spaceCommand = shape.union({
   publish: shape.record({ ...origin, topic: key, messages: batch(json) }),
   /** Advances the group's time, which expires objects. */
   tick: shape.record({}),
+}
+const spaceCommand = shape.union(commands)
+
+/** A command is for the space that has its group's name, unless `personal` directs it to that of a member. */
+export const groupCommand = shape.union({
+  ...commands,
+  personal: shape.record({ member: shape.peerId, request: spaceCommand }),
 })
 
 const filter = shape.union({
@@ -42,12 +49,20 @@ const filter = shape.union({
   prefix: shape.record({ name: key }),
 })
 
-export const spaceQuery = shape.union({
+const queries = {
   info: shape.record({}),
   /** Asks for the objects whose versions differ from those that the reader has. */
   get: shape.record({ by, known: versions }),
   list: shape.record({ by, prefix: key, after: shape.optional(key), count: shape.integer(1, PAGE_COUNT_MAX) }),
   history: shape.record({ by, filter, after: shape.optional(revision) }),
+}
+const spaceQuery = shape.union(queries)
+
+export const groupQuery = shape.union({
+  ...queries,
+  personal: shape.record({ member: shape.peerId, request: spaceQuery }),
+  /** Lists the personal spaces, in the order of their members' ids. */
+  members: shape.record({ after: shape.optional(shape.peerId) }),
 })
 
 const change = shape.union({
@@ -77,6 +92,10 @@ export const spaceReply = shape.union({
   }),
   get: shape.record({ revision, objects: batch(sharedObject), versions: batch(revision) }),
   list: shape.record({ revision, objects: shape.list(sharedObject, PAGE_COUNT_MAX), isComplete: shape.boolean }),
+  members: shape.record({
+    spaces: shape.list(shape.record({ member: shape.peerId, others }), PAGE_COUNT_MAX),
+    isComplete: shape.boolean,
+  }),
   /** `entries` are all the matches up to `revision`. */
   history: shape.record({
     revision,
@@ -88,6 +107,8 @@ export const spaceReply = shape.union({
 
 export type SpaceCommand = ShapeOf<typeof spaceCommand>
 export type SpaceQuery = ShapeOf<typeof spaceQuery>
+export type GroupCommand = ShapeOf<typeof groupCommand>
+export type GroupQuery = ShapeOf<typeof groupQuery>
 export type SpaceReply = ShapeOf<typeof spaceReply>
 export type CommandOf<Type> = Extract<SpaceCommand, { readonly type: Type }>
 export type QueryOf<Type> = Extract<SpaceQuery, { readonly type: Type }>

@@ -1,4 +1,4 @@
-import { joinersOf, replicasOf, RoostError, weigh } from '../../../overlay/index.ts'
+import { joinersOf, replicasOf, RoostError, shape, weigh } from '../../../overlay/index.ts'
 import type {
   ApplyContext,
   CommandHold,
@@ -8,14 +8,18 @@ import type {
   ReplicatedService,
   Runtime,
 } from '../../../overlay/index.ts'
-import { WRITE_WEIGHT_MAX } from './limits.ts'
-import { spaceCommand, spaceQuery } from './messages.ts'
+import { PERSONAL_GROUP, WRITE_WEIGHT_MAX } from './limits.ts'
+import { groupCommand, groupQuery, type GroupCommand, type GroupQuery } from './messages.ts'
 import type { ObjectRow, QueryOf, ReplyOf, SharedObject, SpaceCommand, SpaceQuery, SpaceReply } from './messages.ts'
 import { takePage } from './page.ts'
+import type { SpaceAddress } from './space-names.ts'
 import { SpaceState } from './space-state.ts'
 
 /** The limit on the nesting of a value, so that every reader can parse and print it. */
 const DEPTH_MAX = 64
+
+/** In a snapshot, this starts the chunks of a personal space. */
+const personalChunk = shape.record({ member: shape.optional(shape.peerId) })
 
 export interface ReplicaHost {
   readonly runtime: Pick<Runtime, 'self' | 'nowMs'>
@@ -25,16 +29,21 @@ export interface ReplicaHost {
   onApplied(): void
 }
 
-/** One replica of a space. On the leader, it checks requests and answers queries. */
-export class SpaceReplica implements ReplicatedService<SpaceCommand, SpaceReply, SpaceQuery> {
-  readonly command = spaceCommand
-  readonly query = spaceQuery
+/**
+ * One replica of a space. On the leader, it checks requests and answers queries. The replica of `PERSONAL_GROUP` has no
+ * space of its own, and passes each request on to that of a member.
+ */
+export class SpaceReplica implements ReplicatedService<GroupCommand, SpaceReply, GroupQuery> {
+  readonly command = groupCommand
+  readonly query = groupQuery
   state: SpaceState
+  /** The personal spaces that have ever been created, by member. */
+  readonly personal = new Map<PeerId, SpaceReplica>()
   readonly #host: ReplicaHost
   #appliedMs: number
 
-  constructor(name: string, host: ReplicaHost) {
-    this.state = new SpaceState(name)
+  constructor(address: SpaceAddress, host: ReplicaHost) {
+    this.state = new SpaceState(address)
     this.#host = host
     this.#appliedMs = host.runtime.nowMs
   }
@@ -44,19 +53,35 @@ export class SpaceReplica implements ReplicatedService<SpaceCommand, SpaceReply,
     return this.state.atMs + this.#host.runtime.nowMs - this.#appliedMs
   }
 
-  admit(command: SpaceCommand, peer: PeerId): void {
+  /** Returns a member's space, which is blank if it has not been created, or without a member this replica's own. */
+  of(member: PeerId | undefined): SpaceReplica {
+    if (member === undefined) return this
+    return this.personal.get(member) ?? new SpaceReplica({ ...this.state.address, member }, this.#host)
+  }
+
+  admit(command: GroupCommand, peer: PeerId): void {
+    const { group, member } = this.state.address
+    if (member === undefined && (command.type === 'personal') !== (group === PERSONAL_GROUP))
+      throw new RoostError('DENIED', `group ${PERSONAL_GROUP} holds the members' default spaces, and nothing else`)
+    if (command.type === 'personal') return this.of(command.member).admit(command.request, peer)
     this.#host.authorize(command, peer, this.state)
     requireWellFormed(command)
   }
 
   /** Delays the creation until the first replicas have joined, so that no write is acknowledged by one machine alone. */
-  hold({ type }: SpaceCommand): CommandHold {
-    if (type !== 'create' || this.state.settings) return undefined
+  hold(command: GroupCommand): CommandHold {
+    const { type } = command.type === 'personal' ? command.request : command
+    if (type !== 'create' || this.state.settings || this.personal.size > 0) return undefined
     const configuration = this.#host.group()?.configuration
     return replicasOf(configuration).length === 1 && joinersOf(configuration).length > 0 ? 'busy' : undefined
   }
 
-  apply(command: SpaceCommand, context: ApplyContext): SpaceReply {
+  apply(command: GroupCommand, context: ApplyContext): SpaceReply {
+    if (command.type === 'personal') {
+      const space = this.of(command.member)
+      if (command.request.type === 'create') this.personal.set(command.member, space)
+      return space.apply(command.request, context)
+    }
     try {
       return this.state.apply(command, context)
     } finally {
@@ -66,7 +91,9 @@ export class SpaceReplica implements ReplicatedService<SpaceCommand, SpaceReply,
     }
   }
 
-  read(query: SpaceQuery, peer: PeerId): SpaceReply {
+  read(query: GroupQuery, peer: PeerId): SpaceReply {
+    if (query.type === 'personal') return this.of(query.member).read(query.request, peer)
+    if (query.type === 'members') return this.#listPersonal(query.after)
     const { revision, objects } = this.state
     const settings = this.state.requireSettings()
     this.#host.authorize(query, peer, this.state)
@@ -92,13 +119,35 @@ export class SpaceReplica implements ReplicatedService<SpaceCommand, SpaceReply,
     }
   }
 
-  snapshot(): Iterable<DefinedValue> {
-    return this.state.snapshot()
+  *snapshot(): Generator<DefinedValue, void, void> {
+    yield* this.state.snapshot()
+    for (const [member, { state }] of this.personal) {
+      yield { type: 'personal', member }
+      yield* state.snapshot()
+    }
   }
 
   restore(): (chunk: DefinedValue) => void {
-    const state = (this.state = new SpaceState(this.state.name))
-    return (chunk) => state.load(chunk)
+    this.state = new SpaceState(this.state.address)
+    this.personal.clear()
+    let loading = this.state
+    return (chunk) => {
+      const { member } = personalChunk(chunk, 'chunk')
+      if (member === undefined) return loading.load(chunk)
+      const space = this.of(member)
+      this.personal.set(member, space)
+      loading = space.state
+    }
+  }
+
+  #listPersonal(after: PeerId = ''): ReplyOf<'members'> {
+    const spaces = [...this.personal]
+      .flatMap(([member, { state }]) =>
+        state.settings && member > after ? { member, others: state.settings.others } : [],
+      )
+      .sort((one, other) => (one.member < other.member ? -1 : 1))
+    const { items, isComplete } = takePage(spaces)
+    return { type: 'members', spaces: items, isComplete }
   }
 
   #history({ filter, after = this.state.revision }: QueryOf<'history'>): ReplyOf<'history'> {

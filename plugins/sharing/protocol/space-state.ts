@@ -5,6 +5,7 @@ import { BATCH_COUNT_MAX } from './limits.ts'
 import { historyEntry, objectRow, settingsShape } from './messages.ts'
 import type { Change, CommandOf, ReplyOf, Settings, SpaceCommand } from './messages.ts'
 import { ObjectTable } from './object-table.ts'
+import { spaceNameOf, type SpaceAddress } from './space-names.ts'
 
 /** How many expired keys share one history entry. Even the longest keys then fit into a reply. */
 const EXPIRED_COUNT_MAX = BATCH_COUNT_MAX / 2
@@ -33,6 +34,7 @@ const chunkShape = shape.union({
  * version is ever used twice.
  */
 export class SpaceState {
+  readonly address: SpaceAddress
   readonly name: string
   /** Undefined before the space is created, and after it is removed. */
   settings: Settings | undefined
@@ -45,8 +47,9 @@ export class SpaceState {
   /** The last surviving revision of each generation that `roost recover` has replaced. */
   #generationEnds: readonly number[] = []
 
-  constructor(name: string) {
-    this.name = name
+  constructor(address: SpaceAddress) {
+    this.address = address
+    this.name = spaceNameOf(address)
   }
 
   apply(command: SpaceCommand, { index, atMs }: ApplyContext): ReplyOf<'outcome'> {

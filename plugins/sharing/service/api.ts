@@ -2,7 +2,7 @@ import type { Context } from 'hono'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { parseExactJson } from '../json/index.ts'
-import { BATCH_COUNT_MAX, objectNotFound, PAGE_COUNT_MAX } from '../protocol/index.ts'
+import { BATCH_COUNT_MAX, objectNotFound, PAGE_COUNT_MAX, SPACE_NAME } from '../protocol/index.ts'
 import type { ReplyOf, SharedObject, SpaceClient, Write } from '../protocol/index.ts'
 import { jsonOf, memberOf, readCall } from './call.ts'
 import type { Call, Handlers, Operation } from './routes.ts'
@@ -38,8 +38,8 @@ export class SharingApi implements Handlers {
     return operation.reply === 'event' ? (reply as Response) : context.json(reply)
   }
 
-  listSpaces(): Promise<SpaceList> {
-    return this.spaces.list()
+  listSpaces({ caller }: Call<'nothing'>): Promise<SpaceList> {
+    return this.spaces.list(memberOf(caller))
   }
 
   createSpace({ input: { name, others, force = false }, caller }: Call<'newSpace'>): Promise<SpaceView> {
@@ -48,7 +48,7 @@ export class SharingApi implements Handlers {
   }
 
   getSpace(call: Target): Promise<SpaceView> {
-    return this.#use(call, (client) => this.spaces.describe(client))
+    return this.#use(call, (client, by) => this.spaces.describe(client, by))
   }
 
   async configureSpace(call: Call<'settings'>): Promise<SpaceView> {
@@ -117,17 +117,23 @@ export class SharingApi implements Handlers {
 
   async register({ space, input, caller: { peer = '' } }: Call<'registryRequest'>): Promise<Json<'registration'>> {
     const { permissions } = this.#parts
+    // The name becomes that of a file.
+    if (!SPACE_NAME.test(space)) throw new RoostError('USAGE', `${JSON.stringify(space)} is not the name of a group`)
     if (input.type === 'create') {
       // The space checks the policy too, but a refusal there would leave an empty group behind.
       permissions.authorizeCreation(space, input.by, peer)
       if (input.isForced) permissions.requireAdmin(input.by, peer, 'force the creation of a space')
       await this.spaces.requireRoomFor(space)
     }
-    return this.spaces.registry.answer(peer, space, input)
+    return this.spaces.registryOf(space).answer(peer, space, input)
   }
 
-  async waitForChange({ space, input }: Call<'revision'>): Promise<Json<'nothing'>> {
-    await this.#parts.replicas.waitForChange(space, input.revision)
+  async waitForChange({ space, input }: Call<'wait'>): Promise<Json<'nothing'>> {
+    await this.#parts.replicas.waitForChange({ group: space, member: input.member }, input.revision)
+    return {}
+  }
+
+  async offerPersonal(): Promise<Json<'nothing'>> {
     return {}
   }
 

@@ -1,6 +1,13 @@
 import type { Host, PolicyRequest } from '../../../overlay/contract/index.ts'
 import { asRoostError, isPolicyDenial, policyDenied, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { DEFAULT_SPACE, type SpaceCommand, type SpaceQuery, type SpaceState } from '../protocol/index.ts'
+import {
+  DEFAULT_SPACE,
+  OLD_DEFAULT_SPACE,
+  PERSONAL_GROUP,
+  type SpaceCommand,
+  type SpaceQuery,
+  type SpaceState,
+} from '../protocol/index.ts'
 
 type Use = Omit<PolicyRequest, 'member'>
 
@@ -18,17 +25,22 @@ export class Permissions {
   /** Throws `DENIED` unless the space's settings and the grid policy allow a request. */
   authorize(request: SpaceCommand | SpaceQuery, peer: PeerId, state: SpaceState): void {
     if (request.type === 'info' || request.type === 'tick') return
-    const [{ name }, { by }] = [state, request]
+    const { name, address } = state
+    const { by } = request
+    // To a policy, every member's default space is `default`, and so is the old one.
+    const policyName = address.group === PERSONAL_GROUP ? DEFAULT_SPACE : address.group
     if (request.type === 'create') {
-      if (request.isOwned === (name === DEFAULT_SPACE))
-        throw new RoostError('DENIED', `every space except ${DEFAULT_SPACE} must have an owner`)
+      if (address.member !== undefined && (by !== address.member || this.#host.trust.members?.get(by) === undefined))
+        throw new RoostError('DENIED', 'only a member can create their default space')
+      if (request.isOwned === (address.group === DEFAULT_SPACE))
+        throw new RoostError('DENIED', `every space except ${OLD_DEFAULT_SPACE} must have an owner`)
       if (!request.isOwned && request.others !== 'write') this.requireAdmin(by, peer, `restrict space ${name}`)
-      return this.authorizeCreation(name, by, peer)
+      return this.authorizeCreation(address.group, by, peer)
     }
     const { owner, others } = state.requireSettings()
     const isOwner = by === owner || by === this.heirOf(owner)
     if (request.type === 'configure' || request.type === 'remove') {
-      if (isOwner) return this.#requirePolicy(useOfSpace('object.write', name), by, peer)
+      if (isOwner) return this.#requirePolicy(useOfSpace('object.write', policyName), by, peer)
       if (this.#isAdmin(by)) return this.requireAdmin(by, peer, `change or remove space ${name}`)
       throw new RoostError('DENIED', `space ${name} is not yours`, { hint: 'ask its owner or an admin' })
     }
@@ -37,11 +49,12 @@ export class Permissions {
       throw new RoostError('DENIED', `space ${name} is ${others === 'none' ? 'private' : 'read-only for you'}`, {
         hint: `its owner or an admin can run \`roost space set ${name} --others ${isWrite ? 'write' : 'read'}\``,
       })
-    this.#requirePolicy(useOf(request, name), by, peer)
+    this.#requirePolicy(useOf(request, policyName), by, peer)
   }
 
-  authorizeCreation(name: string, by: PeerId, peer: PeerId): void {
-    if (name !== DEFAULT_SPACE) this.#requirePolicy(useOfSpace('space.create', name), by, peer)
+  authorizeCreation(group: string, by: PeerId, peer: PeerId): void {
+    if (group !== DEFAULT_SPACE && group !== PERSONAL_GROUP)
+      this.#requirePolicy(useOfSpace('space.create', group), by, peer)
   }
 
   /** Throws unless an admin makes the request on a machine for which an admin answers. */
@@ -50,6 +63,11 @@ export class Permissions {
       throw new RoostError('DENIED', `it takes an admin on an admin's machine to ${purpose}`, {
         hint: 'ask an admin to run the command on their own machine',
       })
+  }
+
+  /** Reports whether a member can use or manage a personal space. The others would only clutter their list. */
+  concerns(by: PeerId, { member, others }: { readonly member: PeerId; readonly others: string }): boolean {
+    return by === member || by === this.heirOf(member) || others !== 'none' || this.#isAdmin(by)
   }
 
   /** Returns the current owner of what a member has created. */

@@ -8,6 +8,7 @@ import { createSchemas, type Json, type Schemas } from './schemas.ts'
 
 /** A validated request. `input` is its body or, for GET and DELETE, its query. */
 export interface Call<Input extends keyof Schemas> {
+  /** The space in the path or, between daemons, its group. */
   readonly space: string
   /** The key or topic in the path. */
   readonly name: string
@@ -121,7 +122,14 @@ const OPERATIONS = {
   waitForChange: {
     route: 'POST /waits/{space}',
     summary: 'Wait until the local replica passes a revision',
-    input: 'revision',
+    input: 'wait',
+    reply: 'nothing',
+    access: PEERS,
+  },
+  offerPersonal: {
+    route: 'POST /personal',
+    summary: "Confirm that this node can store the members' default spaces",
+    input: 'nothing',
     reply: 'nothing',
     access: PEERS,
   },

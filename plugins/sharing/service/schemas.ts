@@ -1,10 +1,22 @@
 import { z } from '@hono/zod-openapi'
-import { BATCH_COUNT_MAX, KEY_CHARS_MAX, PAGE_COUNT_MAX, SPACE_NAME, TTL_MS_MAX } from '../protocol/index.ts'
+import {
+  BATCH_COUNT_MAX,
+  KEY_CHARS_MAX,
+  OLD_DEFAULT_SPACE,
+  PAGE_COUNT_MAX,
+  SPACE_NAME,
+  TTL_MS_MAX,
+} from '../protocol/index.ts'
 
 /** Builds the schemas of the routes. This waits for the first request, because they take memory. */
 export function createSchemas() {
   const [text, count] = [z.string(), z.int().min(0)]
-  const space = text.regex(SPACE_NAME, 'use 1 to 24 characters from a-z, 0-9 and "-", with no "-" at either end')
+  const nameRule = 'use 1 to 24 characters from a-z, 0-9 and "-", with no "-" at either end'
+  const newName = text.regex(SPACE_NAME, nameRule)
+  const space = text
+    .max(KEY_CHARS_MAX)
+    .refine((name) => SPACE_NAME.test(name) || name === OLD_DEFAULT_SPACE || /^@./.test(name), nameRule)
+    .describe("A space's name. `default` is your own default space, and `@MEMBER` is that of a member.")
   const prefix = text.max(KEY_CHARS_MAX)
   const key = prefix.refine(
     (name) => !/^\.{0,2}$|[\p{Cc}\p{Cs}]/u.test(name),
@@ -36,7 +48,7 @@ export function createSchemas() {
     params: z.object({ space, key, topic: key }).partial(),
     nothing: z.strictObject({}),
     newSpace: z.strictObject({
-      name: space,
+      name: newName,
       others: others.optional(),
       force: z.boolean().optional().describe('Create it even if unreachable machines may have it. For admins.'),
     }),
@@ -69,6 +81,7 @@ export function createSchemas() {
     objects: z.object({ revision: count, objects: z.array(object), next: text.optional() }),
     version: z.object({ version: count }),
     revision: z.object({ revision: count }),
+    wait: z.object({ revision: count, member: text.max(64).optional() }),
     event: z.discriminatedUnion('type', [
       z.object({ type: z.literal('position'), revision: count }),
       z.object({ type: z.literal('change'), revision: count, changes: z.array(change) }),

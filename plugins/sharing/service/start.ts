@@ -3,10 +3,13 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Host, PluginCheck, RunningPlugin } from '../../../overlay/contract/index.ts'
-import { SPACE_NAMES_COUNT_MAX, SpaceHost } from '../protocol/index.ts'
+import { replicasOf, runTask, type GroupState } from '../../../overlay/index.ts'
+import { DEFAULT_SPACE, PERSONAL_GROUP, SPACE_KIND, SPACE_NAMES_COUNT_MAX, SpaceHost } from '../protocol/index.ts'
 import { Permissions } from './permissions.ts'
 import { sharingRoutes } from './routes.ts'
 import type { SharingApi } from './api.ts'
+
+const PREPARE_MS = 10_000
 
 /** Opens this node's replicas of spaces. The rest of the plugin is loaded by the first request. */
 export async function startSharing(host: Host): Promise<RunningPlugin> {
@@ -29,6 +32,12 @@ export async function startSharing(host: Host): Promise<RunningPlugin> {
     canHost: async (node, name) => (await api()).spaces.canHost(node, name),
   })
   await replicas.start()
+  const isWanted = (): boolean =>
+    oldDefaultOf(host) !== undefined && !existsSync(join(host.dataDir, 'names', PERSONAL_GROUP))
+  if (isWanted()) {
+    const task = { name: 'default spaces', intervalMs: PREPARE_MS, isQuiet: true, isWanted }
+    void runTask({ runtime: host.runtime, log: host.log, sleep }, task, () => preparePersonal(host, api))
+  }
   return {
     routes: sharingRoutes(api),
     gridChecks: () => checkNames(host.dataDir),
@@ -41,6 +50,23 @@ export async function startSharing(host: Host): Promise<RunningPlugin> {
       stopping.abort()
     },
   }
+}
+
+/**
+ * Creates the group of the personal spaces in a grid that has used the old default space, as soon as that one's live
+ * replicas are upgraded. Its members could rely on their default space at night, when there is no majority for this.
+ */
+async function preparePersonal(host: Host, api: () => Promise<SharingApi>): Promise<void> {
+  const old = oldDefaultOf(host)
+  if (old?.role !== 'leader') return
+  const { spaces } = await api()
+  const live = replicasOf(old.configuration).filter((node) => host.nodes.get(node)?.state === 'alive')
+  const answers = await Promise.all(live.map((node) => spaces.canHost(node, PERSONAL_GROUP)))
+  if (answers.every(Boolean)) await spaces.find({ group: PERSONAL_GROUP }, host.self)
+}
+
+function oldDefaultOf({ groups }: Host): GroupState | undefined {
+  return groups.list().find(({ kind, name }) => kind === SPACE_KIND && name === DEFAULT_SPACE)
 }
 
 /** Warns once 80% of the grid's space names have been used. */

@@ -113,7 +113,7 @@ export class SpaceGrid {
     const groups = new MachineGroups({ node, timers, disks: disk.groups, directory: this.#directory, onEvent() {} })
     const answer = (from: PeerId, request: Request): Promise<NameRecord> =>
       request.type === 'wait'
-        ? host.waitForChange(SPACE, request.revision).then(() => ({ type: 'exists' }))
+        ? host.waitForChange({ group: SPACE }, request.revision).then(() => ({ type: 'exists' }))
         : registry.answer(from, SPACE, request)
     const env = node.serve(peerWire, { answer })
     const call = (to: PeerId, request: Request): Promise<NameRecord> =>
@@ -155,14 +155,14 @@ export class SpaceGrid {
       ask: (to, _, request) => call(to, request),
       chooseReplicas: (name) => host.placement.choose(name, [self]),
     })
-    const waitAt = async (to: PeerId, _: string, revision: number): Promise<void> =>
+    const waitAt = async (to: PeerId, _: unknown, revision: number): Promise<void> =>
       void (await call(to, { type: 'wait', revision }))
     this.daemons.set(self, {
       id: self,
       groups,
       registry,
       sleep,
-      client: new SpaceClient(SPACE, { groups, sleep, waitAt }),
+      client: new SpaceClient({ group: SPACE }, { groups, sleep, waitAt }),
     })
     void host.start()
   }

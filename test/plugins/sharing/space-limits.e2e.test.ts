@@ -23,4 +23,5 @@ test('a removed space makes room for another, and its name can always be reused'
   expect((await machine.run('doctor')).stdout).toContain('500 of 500 are used')
   await expect(create('other')).rejects.toMatchObject({ code: 'SPACE_FULL' })
   await create('s0')
+  await machine.json('object', 'put', 'default-space', 'needs no room')
 })

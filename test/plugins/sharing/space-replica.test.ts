@@ -1,8 +1,9 @@
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { COMMAND_WEIGHT_MAX, GENERATION_STRIDE, weigh } from '../../../overlay/index.ts'
 import {
   HISTORY_COUNT_MAX,
+  PERSONAL_GROUP,
   VALUE_BYTES_MAX,
   type ReplyOf,
   type SpaceCommand,
@@ -10,6 +11,8 @@ import {
 } from '../../../plugins/sharing/protocol/index.ts'
 import { spaceReply } from '../../../plugins/sharing/protocol/messages.ts'
 import { spaceInspector } from '../../../plugins/sharing/protocol/space-host.ts'
+import { SpaceReplica } from '../../../plugins/sharing/protocol/space-replica.ts'
+import { Permissions } from '../../../plugins/sharing/service/permissions.ts'
 
 const by = '12D3KooWFakeNodeNodeNodeNodeNodeNodeNodeNodeNodeNode'
 const failsWith = (code: string) => expect.objectContaining({ code })
@@ -138,3 +141,53 @@ test.each(['{', '['.repeat(9_000) + ']'.repeat(9_000)])(
     expect(() => openSpace().replica.admit(command, by)).toThrow(failsWith('USAGE'))
   },
 )
+
+describe('personal spaces', () => {
+  const [heir, stranger] = [by.replace('Fake', 'Heir'), by.replace('Fake', 'Nosy')]
+  const trust = { members: { get: () => ({}), sponsorOf() {} }, handovers: () => new Map([[by, { heir }]]) }
+  const permissions = new Permissions({ trust, policy: { authorize() {} } } as never)
+  const openGroup = (): SpaceReplica =>
+    new SpaceReplica(
+      { group: PERSONAL_GROUP },
+      {
+        runtime: { self: by, nowMs: 0 },
+        group() {},
+        onApplied() {},
+        authorize: (...all) => permissions.authorize(...all),
+      },
+    )
+  const run = (group: SpaceReplica, member: string, request: SpaceCommand): void => {
+    const command = group.command({ type: 'personal', member, request }, '')
+    group.admit(command, by)
+    group.apply(command, { index: 1, atMs: 0, peer: by })
+  }
+  const create = (member: string) => ({ type: 'create', by: member, others: 'none', isOwned: true }) as const
+  const list = (group: SpaceReplica, member: string, reader = member) =>
+    group.read({ type: 'personal', member, request: { type: 'list', by: reader, prefix: '', count: 9 } }, by)
+
+  test('stay apart in a snapshot, and open only to their member and an heir', () => {
+    const [group, copy] = [openGroup(), openGroup()]
+    for (const [at, member] of [by, stranger].entries()) {
+      run(group, member, create(member))
+      run(group, member, {
+        type: 'transact',
+        by: member,
+        conditions: [],
+        writes: [{ type: 'put', key: 'a', json: `${at}` }],
+      })
+    }
+    run(copy, heir, create(heir))
+    Array.from(group.snapshot(), copy.restore())
+    expect([...copy.snapshot()]).toEqual([...group.snapshot()])
+    expect([list(copy, by), list(copy, stranger), list(copy, by, heir)]).toMatchObject(
+      ['0', '1', '0'].map((json) => ({ objects: [{ json }] })),
+    )
+    expect(() => list(copy, by, stranger)).toThrow(failsWith('DENIED'))
+    expect(spaceInspector.files(copy, 0)).toContainEqual(expect.objectContaining({ path: [by, 'objects.jsonl'] }))
+  })
+
+  test('cannot be created by another member, and neither can a space with the name of their group', () => {
+    expect(() => run(openGroup(), by, create(stranger))).toThrow(failsWith('DENIED'))
+    expect(() => openGroup().admit(create(stranger), by)).toThrow(failsWith('DENIED'))
+  })
+})

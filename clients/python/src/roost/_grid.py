@@ -123,7 +123,7 @@ class Grid:
 
     @property
     def objects(self) -> Objects:
-        """The shared objects of the default space, which all members can read and write."""
+        """The shared objects of your default space, which only you and your jobs can use."""
         return self.objects_in("default")
 
     def objects_in(self, space: str) -> Objects:
