@@ -100,6 +100,7 @@ describe.each(sweep(RELEASES.slice(0, 2), RELEASES))('a rolling upgrade from %s'
     // A write quorum of 3 makes every write reach both versions.
     await n1.text('fs mk shared --quorum 3')
     await n1.text('fs chmod 777 shared:/')
+    if (release !== FIRST_RELEASE) await n1.text('object put first all')
     longJob = await n1.submit({ run: `echo start >>${n1.home}/starts; ${n1.loopUntil('finish')}`, nodes: 3 })
     await n1.waitForJob(longJob, 'running')
   })
@@ -121,9 +122,10 @@ describe.each(sweep(RELEASES.slice(0, 2), RELEASES))('a rolling upgrade from %s'
     await checkNewFormat(node, release === FIRST_RELEASE ? outdated : '')
     if (release !== FIRST_RELEASE && node === n2)
       await Promise.all([checkLaterFeatures(node, peer), checkLaterFeatures(peer, node)])
-    // Daemons of the first release neither vote on a space nor store it.
+    // No released daemon stores the members' default spaces.
     if (node === n2) await node.text('object put first n2')
-    expect(await node.text('object get first')).toBe('n2\n')
+    expect(await n2.text('object get first')).toBe('n2\n')
+    if (release !== FIRST_RELEASE) expect(await node.text('object get first --space old_default')).toBe('all\n')
     if (node === n2) await checkReleasedScript(node)
     // The array is long enough for range leases, which replicas of the first release could not store.
     if (node === n2) expect(await node.json('run', '--array', '1-100', 'true')).toMatchObject({ state: 'done' })

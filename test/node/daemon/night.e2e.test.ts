@@ -30,6 +30,7 @@ async function startEvening(availabilities: readonly string[]) {
   await desktop.json('fs', 'chmod', '777', 'lab:/')
   await desktop.json('fs', 'put', 'data.txt', 'lab:/evening')
   await desktop.json('space', 'create', 'notes', '--others', 'write')
+  await desktop.json('object', 'put', 'k', 'v')
   // Other machines match too, so the unit needs its lease.
   const run = `cd ${dir}; echo start >>starts; until [ -e morning ]; do echo >>ticks; sleep 1; done`
   writeFileSync(join(desktop.home, 'job.json'), JSON.stringify({ run, rank: 'Name == "n1" ? 1 : 0' }))
@@ -67,6 +68,7 @@ test.each([
   // Among equals, the last machine gets only the votes of what it uses.
   await server.json('fs', 'ls', 'lab:/')
   await server.json('object', 'put', 'evening', 'v', '--space', 'notes')
+  await server.json('space', 'ls')
   await Promise.all(members.slice(1).map(DEPARTURES[how].leave))
   const ticksCount = read('ticks').length
 
@@ -74,6 +76,8 @@ test.each([
   const alone = { status: 0, stderr: expect.stringContaining('stored on one machine only') }
   expect(await server.run('fs', 'put', 'data.txt', 'lab:/night')).toMatchObject(alone)
   expect(await server.run('object', 'put', 'k', 'v', '--space', 'notes')).toMatchObject(alone)
+  // A member's first use of their default space needs no majority.
+  expect(await server.run('object', 'put', 'k', 'v')).toMatchObject(alone)
   const job = await server.run('run', '--in', 'data.txt', '--', 'cat', 'data.txt')
   expect(job).toMatchObject({ status: 0, stdout: 'from n1\n' })
   await until('the job outlives its lease', () => read('ticks').length > ticksCount + LEASE_S + 5, 120_000)
