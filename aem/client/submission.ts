@@ -12,6 +12,7 @@ import type { CommandContext, SignedStatement } from '../../overlay/contract/ind
 import { inLocalTime, noteOwnService } from '../../lib/terminal/index.ts'
 import {
   malformedJob,
+  mentionsGpusOnly,
   readDescription,
   SECRETS_INPUT,
   SUBMIT_ACTION,
@@ -34,7 +35,6 @@ import { earlySignalNote, lowLimitNote, queueLimitNotes } from './early-ends.ts'
 import { requestJson } from './job-api.ts'
 import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } from './job-inputs.ts'
 import { leftOutNotes, type LeftOut } from './left-out.ts'
-import { withImpliedGpus } from './implied-gpus.ts'
 import { refuseStrayPlaceholders } from './stray-placeholders.ts'
 import { encodeStatement } from './statement.ts'
 import { encodeSecrets, type JobSecrets, type RegistryLogin } from '../secrets/index.ts'
@@ -86,7 +86,7 @@ export async function submitDescription(
 async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'>): Promise<SubmittedJob> {
   const warn = (text: string): void => context.output?.progress(text, 'warning')
   const resolved = await withAccessList(context, await withQueue(context, given.raw))
-  const job = { ...given, raw: withSafeName(withImpliedGpus(resolved, warn)) }
+  const job = { ...given, raw: withSafeName(resolved) }
   const description = readDescription(job.raw)
   const { container, envFrom } = description
   refuseChild(description)
@@ -95,6 +95,7 @@ async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'
     ...(description.queue ? queueLimitNotes(readDescription(given.raw), description) : []),
     earlySignalNote(description),
     lowLimitNote(description),
+    mentionsGpusOnly(description) ? 'the job gets no GPU; add --gpus 1 if it needs one, or else --gpus 0' : undefined,
     container?.endsWith('.sif') ? 'a SIF file is no image for --container; run it with `apptainer exec`' : undefined,
   ]
   for (const note of notes) if (note !== undefined) warn(note)

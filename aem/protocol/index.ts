@@ -263,6 +263,7 @@ export {
   earlierJobFor,
   RUN_LABELS,
   SAME_ELEMENT,
+  mentionsGpusOnly,
   readDescription,
   requirementOf,
   defaultRetries,

@@ -182,3 +182,4 @@ export {
   type UriMap,
 } from './mappings.ts'
 export type { ChildLimits } from './children.ts'
+export { mentionsGpusOnly } from './implied-gpus.ts'

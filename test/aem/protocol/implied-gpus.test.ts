@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
-import { withImpliedGpus } from '../../../aem/client/implied-gpus.ts'
-import { readDescription } from '../../../aem/protocol/index.ts'
+import { mentionsGpusOnly, readDescription } from '../../../aem/protocol/index.ts'
 
 test.each([
   [{ where: 'Gpus > 0' }, 1, false],
@@ -16,7 +15,6 @@ test.each([
   [{ where: 'Name == "gpu-1"' }, undefined, true],
   [{ rank: 'Gpus' }, undefined, true],
 ])('a job with %j requests %s GPUs (warning: %s)', (fields, count, warns) => {
-  const warnings: string[] = []
-  const { gpus } = readDescription(withImpliedGpus({ run: 'fit', ...fields }, (text) => warnings.push(text)))
-  expect([gpus?.count, warnings.length > 0]).toEqual([count, warns])
+  const description = readDescription({ run: 'fit', ...fields })
+  expect([description.gpus?.count, mentionsGpusOnly(description)]).toEqual([count, warns])
 })
