@@ -133,7 +133,7 @@ export const JOB_FIELDS = {
       reserve: doc(
         table(
           {
-            from: doc(either(text, number), 'Start time in UTC, such as 2026-11-22T08:00Z.'),
+            from: doc(either(text, number), 'Start time, written like begin.'),
             for: duration('Length of the reservation'),
             ...arrangement,
           },
