@@ -1,5 +1,6 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { asRoostError, type Plain } from '../../overlay/index.ts'
+import { withUtcTimes } from '../description/times/index.ts'
 import { mapJob, readSiteMappings, type Mappings, type SiteMappings } from '../protocol/index.ts'
 import { requestJson } from './job-api.ts'
 
@@ -24,9 +25,9 @@ export async function withMappings<Result>(
   return read({ site: () => site })
 }
 
-/** Applies the site's mappings to a job in the native format. */
+/** Applies the site's mappings and this machine's time zone to a job in the native format. */
 export function mapForSite<Job>(context: Context, job: Job): Promise<Job> {
-  return withMappings(context, (mappings) => mapJob(job as Plain, mappings) as Job)
+  return withMappings(context, (mappings) => mapJob(withUtcTimes(job as Plain), mappings) as Job)
 }
 
 async function fetchMappings(context: Context): Promise<SiteMappings> {

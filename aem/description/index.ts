@@ -11,7 +11,6 @@ export {
   slurmBytes,
   NEXTFLOW_LABEL,
 } from './script/index.ts'
-export { parseSlurmTime, TIME_EXAMPLES } from './start-time.ts'
 export type { Invocation, LocalFiles } from './invocation.ts'
 export { slurmSeconds } from './batch-time.ts'
 export { quote } from './shell.ts'

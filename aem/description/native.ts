@@ -5,6 +5,7 @@ import { asRoostError, RoostError, type Plain } from '../../overlay/index.ts'
 import { malformedJob, mapJob, readDescription, type FieldPath, type Mappings } from '../protocol/index.ts'
 import { slurmSeconds } from './batch-time.ts'
 import { where, type JobText } from './job-text.ts'
+import { withUtcTimes } from './times/index.ts'
 import { positionIn, positionOf, type Position } from './position.ts'
 import { keepTypedText } from './typed-text.ts'
 
@@ -73,7 +74,10 @@ export function parseFields(text: string, file: string, mappings: Mappings = {})
   if (isTable && Object.hasOwn(raw, 'run'))
     throw placed(malformedJob(['run'], 'not allowed in a script; the job runs the script itself'), [], source)
   readJob(isTable ? withPlaceholders(raw as PlacedFields['fields']) : raw, [], source)
-  return { fields: normalizeSpellings(raw) as PlacedFields['fields'], positionOf: (path) => positionOf(source, path) }
+  return {
+    fields: withUtcTimes(normalizeSpellings(raw)) as PlacedFields['fields'],
+    positionOf: (path) => positionOf(source, path),
+  }
 }
 
 /**
@@ -123,7 +127,7 @@ function jobsIn(raw: Plain, source: Source): readonly JobText[] {
 function readJob(written: Plain, at: FieldPath, source: Source): JobText {
   const place = (error: RoostError): RoostError => placed(error, at, source)
   try {
-    const raw = normalizeSpellings(written)
+    const raw = withUtcTimes(normalizeSpellings(written))
     return { raw, description: readDescription(raw), notes: [], placed: place }
   } catch (thrown) {
     throw place(asRoostError(thrown))

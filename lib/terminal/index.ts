@@ -15,6 +15,7 @@ export {
   timeOfDayMinutes,
   unitDurationFlagMs,
 } from './parse.ts'
+export { parseTimeMs, TIME_EXAMPLES } from './time.ts'
 export { barText, ProgressLine } from './progress-line.ts'
 export { ask, askPassword, confirmCommand, oneLine } from './confirm.ts'
 export { linesOf } from './lines.ts'

@@ -1,4 +1,5 @@
 import { parseBytes, parseDurationMs, RoostError } from '../../overlay/index.ts'
+import { parseTimeMs } from './time.ts'
 
 /** A duration as batch systems write it. With two parts they disagree, and to Slurm all zeros mean no limit. */
 const CLOCK = /^(?=.*[1-9])(?:(\d+)-)?(\d+):(\d\d):(\d\d)$/
@@ -43,27 +44,24 @@ export function unitDurationFlagMs(flag: string, text: string): number {
   throw new RoostError('USAGE', `${flag}: "${text}" is not a duration`, { hint: 'write 500ms, 5s, 90m, 24h, 7d or 2w' })
 }
 
-/** Parses a duration before now (`2h`) or an ISO 8601 time into Unix milliseconds. Throws `USAGE`. */
+/** Parses a duration before now (`2h`) or a time into Unix milliseconds. Throws `USAGE`. */
 export function pastMs(flag: string, text: string): number {
   return Math.max(0, instantMs(flag, text, -1))
 }
 
-/** Parses a duration from now (`2h`) or an ISO 8601 time into Unix milliseconds. Throws `USAGE`. */
+/** Parses a duration from now (`2h`) or a time into Unix milliseconds. Throws `USAGE`. */
 export function futureMs(flag: string, text: string): number {
   return instantMs(flag, text, 1)
 }
 
-/** A time of day without a zone is local. A date alone is midnight in UTC. */
 function instantMs(flag: string, text: string, direction: 1 | -1): number {
-  const isDate = /^\d{4}-\d{2}-\d{2}/.test(text)
-  // Here, `08:00:00` would be taken for a time of day.
+  // `08:00:00` is a time of day here, and a bare number could be a date as well as seconds.
   const lengthMs = text.includes(':') ? undefined : parseUnitDurationMs(text)
-  const atMs = isDate ? Date.parse(text) : Date.now() + direction * (lengthMs ?? NaN)
-  // `Date.parse` reads 30 February as a day in March.
-  const isOverflow = isDate && new Date(text.slice(0, 10)).getUTCDate() !== Number(text.slice(8, 10))
-  if (!Number.isNaN(atMs) && !isOverflow) return atMs
+  if (lengthMs !== undefined) return Date.now() + direction * lengthMs
+  const atMs = /^[\d.\s]*$/.test(text) ? undefined : parseTimeMs(text, Date.now(), direction)
+  if (atMs !== undefined) return atMs
   throw new RoostError('USAGE', `${flag} ${text}: expected a duration or a time`, {
-    hint: 'write `2h`, `1d12h`, `1w`, `2026-11-22`, `2026-11-22T08:00` or `2026-11-22T08:00Z`',
+    hint: 'write `2h`, `1d12h`, `1w`, `16:00`, `2026-11-22`, `2026-11-22T08:00` or `2026-11-22T08:00+01:00`',
   })
 }
 

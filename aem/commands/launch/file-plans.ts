@@ -2,14 +2,8 @@ import { statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import {
-  dependencyFields,
-  expectsSlurm,
-  parseSlurmTime,
-  TIME_EXAMPLES,
-  type JobText,
-  type ReadOptions,
-} from '../../description/index.ts'
+import { parseTimeMs, TIME_EXAMPLES } from '../../../lib/terminal/index.ts'
+import { dependencyFields, expectsSlurm, type JobText, type ReadOptions } from '../../description/index.ts'
 import {
   ACTIVE_ENVIRONMENT,
   activeReference,
@@ -149,7 +143,7 @@ function dependenciesOf(list: string): JobFields {
 }
 
 function instantOf(flag: string, text: string): string {
-  const timeMs = parseSlurmTime(text, Date.now())
+  const timeMs = parseTimeMs(text, Date.now())
   if (timeMs === undefined) throw new RoostError('USAGE', `${flag} ${text}: expected ${TIME_EXAMPLES}`)
   return new Date(timeMs).toISOString()
 }

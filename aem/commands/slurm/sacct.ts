@@ -1,4 +1,4 @@
-import { parseSlurmTime } from '../../description/index.ts'
+import { parseTimeMs } from '../../../lib/terminal/index.ts'
 import { CLUSTER_NAME, optionsIn, usageError, type Arguments } from '../../slurm/index.ts'
 import { userName } from '../invocation.ts'
 import { columnsOf, printColumns, type ListFields } from './field-list.ts'
@@ -70,7 +70,7 @@ function timeOf({ options }: Arguments, name: string): number | undefined {
   const dated = /^(\d\d?:|midnight|noon)/i.test(text)
     ? `today ${text}`
     : text.replace(/^\d\d[/.]?\d\d(?=$|-\d\d:)/, `$&/${new Date().getFullYear() % 100}`)
-  const timeMs = parseSlurmTime(dated, Date.now())
+  const timeMs = parseTimeMs(dated, Date.now())
   if (timeMs === undefined) throw usageError(`--${name}=${text}: expected a time such as 2027-01-31T16:00 or now-2days`)
   return timeMs
 }

@@ -4,7 +4,6 @@ import {
   futureMs,
   parseCount,
   parseLongDurationMs,
-  parseUnitDurationMs,
   timeOfDayMinutes,
   unitDurationFlagMs,
 } from '../../../lib/terminal/index.ts'
@@ -52,8 +51,8 @@ export function readDelayMs(text: string, flag: string): number {
 
 /** Parses `--until` into Unix milliseconds. Times are local by default, and a time of day means its next occurrence. */
 export function readUntilMs(text: string, nowMs: number): number {
-  if (/^\d{4}-/.test(text) || parseUnitDurationMs(text)) {
-    const untilMs = futureMs('--until', /^[\d-]{10}$/.test(text) ? `${text}T00:00` : text)
+  if (!/^[\d:]{0,5}$/.test(text)) {
+    const untilMs = futureMs('--until', text)
     if (untilMs > nowMs) return untilMs
     throw new RoostError('USAGE', `--until: ${text} is in the past`, { hint: 'give a later time, or use --for' })
   }

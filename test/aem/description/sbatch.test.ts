@@ -2,13 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import {
-  decodeScript,
-  parseJobText,
-  parseSlurmTime,
-  type JobText,
-  type ReadOptions,
-} from '../../../aem/description/index.ts'
+import { decodeScript, parseJobText, type JobText, type ReadOptions } from '../../../aem/description/index.ts'
 import { evaluate, isTrue, parseExpression, scopeOf, type Attributes } from '../../../overlay/index.ts'
 import { runText } from './run-text.ts'
 
@@ -110,22 +104,6 @@ test('variables override directives, and the command line overrides both', () =>
   expect(job.description).toMatchObject({ name: 'b', limits: { memoryBytes: 2 * GIB, timeMs: 600_000 } })
 })
 
-test.each([
-  ['now+90', new Date(2030, 5, 10, 13, 1, 30)],
-  ['now+2hours', new Date(2030, 5, 10, 15)],
-  ['4:30 PM', new Date(2030, 5, 10, 16, 30)],
-  ['noon', new Date(2030, 5, 11, 12)],
-  ['tomorrow', new Date(2030, 5, 11)],
-  ['01/02-08:00', new Date(2031, 0, 2, 8)],
-  ['123130', new Date(2030, 11, 31)],
-  ['2030-07-01T01:02:03', new Date(2030, 6, 1, 1, 2, 3)],
-  ['2030-02-30', undefined],
-  ['25:00', undefined],
-  ['soon', undefined],
-])('reads the time %s', (text, date) => {
-  expect(parseSlurmTime(text, new Date(2030, 5, 10, 13).getTime())).toBe(date?.getTime())
-})
-
 describe('exported variables', () => {
   test('all travel as secrets, apart from harmless settings and those of the session', () => {
     const names = 'HIGH_PASS PGPW TEMP PROMPT HOST SSH_KEY QT_QPA_PLATFORM NPM_TOKEN _JAVA_OPTIONS user'.split(' ')
@@ -152,7 +130,10 @@ describe('exported variables', () => {
     const [, , command = ''] = job.description.run
     expect(command).not.toContain('hidden')
     const mapping = command.slice(0, command.indexOf('\nPATH='))
-    const printed = execFileSync(shell, ['-c', `${mapping}\nprintenv OPTIONS`], { env: { ...env, ROOST_FOLDER: '/c' } })
+    const printed = execFileSync(shell, ['-c', `${mapping}\nprintenv OPTIONS`], {
+      env: { ...env, ROOST_FOLDER: '/c' },
+      stdio: ['ignore'],
+    })
     expect(String(printed)).toBe('--in /c/a --old /w/p2 --key hidden /c\n')
   })
 

@@ -214,7 +214,7 @@ describe('quantities', () => {
     expect(aheadMs).toBeLessThanOrEqual(7_200_000)
   })
 
-  test.each(['', 'now', '22', '08:00', '2026-13-01', '2 parsecs', '-2h'])('rejects %j as a time', (text) => {
+  test.each(['', '22', '1200', '2026-02-30', '2026-13-01', '2 parsecs', '-2h'])('rejects %j as a time', (text) => {
     expect(() => futureMs('--at', text)).toThrow(expect.objectContaining({ code: 'USAGE' }))
   })
 

@@ -1,3 +1,4 @@
+import { parseTimeMs, TIME_EXAMPLES } from '../../../../lib/terminal/index.ts'
 import { parseBytes, type NamedQueue } from '../../../../overlay/index.ts'
 import {
   mergeFields,
@@ -11,7 +12,6 @@ import { slurmSeconds } from '../../batch-time.ts'
 import type { Draft } from '../../draft.ts'
 import type { JobText, ReadOptions } from '../../job-text.ts'
 import type { Template } from '../../shell.ts'
-import { parseSlurmTime, TIME_EXAMPLES } from '../../start-time.ts'
 import type { Batch } from '../batch.ts'
 import type { Directive } from '../directives.ts'
 import { readMail } from '../mail.ts'
@@ -168,7 +168,7 @@ function readTimes(options: Options, { nowMs = Date.now() }: ReadOptions): void 
   })
   for (const name of ['begin', 'deadline'])
     options.translate(name, [name], (value) => {
-      const timeMs = parseSlurmTime(value, nowMs)
+      const timeMs = parseTimeMs(value, nowMs)
       if (timeMs === undefined) throw invalid(`expected ${TIME_EXAMPLES}`)
       if (name === 'deadline' && timeMs < nowMs + Number(options.draft.get(['limits', 'time']) ?? 0) * 1_000)
         throw invalid('the job cannot finish by then')

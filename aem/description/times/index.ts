@@ -1,0 +1,1 @@
+export { withUtcTimes } from './job-times.ts'
