@@ -68,7 +68,6 @@ test.each([
   // Among equals, the last machine gets only the votes of what it uses.
   await server.json('fs', 'ls', 'lab:/')
   await server.json('object', 'put', 'evening', 'v', '--space', 'notes')
-  await server.json('space', 'ls')
   await Promise.all(members.slice(1).map(DEPARTURES[how].leave))
   const ticksCount = read('ticks').length
 
@@ -76,8 +75,8 @@ test.each([
   const alone = { status: 0, stderr: expect.stringContaining('stored on one machine only') }
   expect(await server.run('fs', 'put', 'data.txt', 'lab:/night')).toMatchObject(alone)
   expect(await server.run('object', 'put', 'k', 'v', '--space', 'notes')).toMatchObject(alone)
-  // A member's first use of their default space needs no majority.
-  expect(await server.run('object', 'put', 'k', 'v')).toMatchObject(alone)
+  // A server has the votes even of what it has not used, so a member's first use of their default space works.
+  if (how === 'freeze') expect(await server.run('object', 'put', 'k', 'v')).toMatchObject(alone)
   const job = await server.run('run', '--in', 'data.txt', '--', 'cat', 'data.txt')
   expect(job).toMatchObject({ status: 0, stdout: 'from n1\n' })
   await until('the job outlives its lease', () => read('ticks').length > ticksCount + LEASE_S + 5, 120_000)

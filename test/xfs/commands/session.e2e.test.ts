@@ -348,7 +348,8 @@ test('a new volume is closed to another member until its owner runs the command 
 
   const { stderr } = await other.run('fs', 'cat', 'closed:/d/key')
   const [, owner, command = ''] = /ask (.+?) to run `roost fs (.+?)`/.exec(stderr) ?? []
-  expect((await machine.run('fs', 'stat', 'closed:/')).stdout).toContain(owner)
+  // Both members have the same name.
+  expect(owner).toContain((await machine.json('fs', 'stat', 'closed:/')).owner.slice(0, 14))
   await fs(...command.split(' '))
   expect(await other.run('fs', 'cat', 'closed:/d/key', 'closed:/sought')).toMatchObject({ status: 0 })
   expect(await machine.json('fs', 'stat', 'closed:/d/key')).toMatchObject({ mode: 0o640 })

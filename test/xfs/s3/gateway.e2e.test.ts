@@ -120,6 +120,8 @@ test("a guest's key has the guest's rights, and ends with their membership", asy
   await machine.json('node', 'guests', 'on')
   await guest.json('join', (await machine.json('invite')).ticket, '--via', userInfo().username)
   const key = await guest.json('fs', 's3', 'key')
+  for (const path of ['/home', '/home/a']) expect(await ask(key, 'GET', path)).toBe('AccessDenied')
+  for (const root of ['home:/', 'secret:/']) await machine.json('fs', 'chmod', '755', root)
   expect(await ask(key, 'GET', '/home/a')).toBe('text')
   expect(await ask(key, 'PUT', '/home/b')).toBe('AccessDenied')
   expect(await ask(key, 'GET', '/secret')).toBe('AccessDenied')
