@@ -13,8 +13,9 @@ import { isPrivate, type Selection } from './selection.ts'
 const TOOL_DIRECTORY =
   /^(\.(git|hg|svn|tox|nox|venv|pixi|eggs|idea|vscode|hypothesis|snakemake|nextflow|ipynb_checkpoints|\w+_cache)|__pycache__|node_modules|CMakeFiles|.*\.(egg|dist)-info)$/
 const TOOL_MARKERS = ['pyvenv.cfg', 'conda-meta', 'CACHEDIR.TAG']
-/** Files that only keep a directory in Git, or that a desktop leaves there. */
-const PLACEHOLDER = /(^|\/)(\.(git-?keep|keep(me)?|gitignore|roostignore|placeholder|empty|DS_Store)|Thumbs\.db)$/
+/** Files that only keep a directory in Git or describe it, or that a desktop leaves there. */
+const PLACEHOLDER =
+  /(^|\/)(\.(git-?keep|keep(me)?|gitignore|roostignore|placeholder|empty|DS_Store)|Thumbs\.db|README(\.(md|rst|txt))?)$/i
 /** Names such as `checkpoint-500` and `2026-11-02` are from earlier runs. A program might resume from an empty one. */
 const NUMBERED = /\d{3}|(^|[-_=])\d+$/
 const DEPTH_MAX = 3

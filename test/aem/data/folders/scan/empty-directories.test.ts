@@ -25,6 +25,7 @@ test.each([
   ['data/*', 'data/deep/er/a.csv', '', 'data/'],
   ['*.csv', 'data/raw/a.csv src/main.py src/b.csv', 'src', 'data/'],
   ['data/*\n!data/.gitkeep', 'data/.gitkeep data/a.csv', '', 'data/'],
+  ['data/*\n!README.md', 'data/README.md data/a.csv docs/README.md', 'docs', 'data/'],
   ['raw/', 'data/raw/a.csv data/load.py', 'data', 'data/raw/'],
   ['out/*\n!out/.gitkeep', 'out/.gitkeep out/.DS_Store', 'out', ''],
   ['out/', 'out/plots/result out/checkpoint-5/result', 'out out/plots', ''],
