@@ -12,7 +12,6 @@ import type { CommandContext, SignedStatement } from '../../overlay/contract/ind
 import { inLocalTime, noteOwnService } from '../../lib/terminal/index.ts'
 import {
   malformedJob,
-  mentionsGpusOnly,
   readDescription,
   SECRETS_INPUT,
   SUBMIT_ACTION,
@@ -95,7 +94,6 @@ async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'
     ...(description.queue ? queueLimitNotes(readDescription(given.raw), description) : []),
     earlySignalNote(description),
     lowLimitNote(description),
-    mentionsGpusOnly(description) ? 'the job gets no GPU; add --gpus 1 if it needs one, or else --gpus 0' : undefined,
     container?.endsWith('.sif') ? 'a SIF file is no image for --container; run it with `apptainer exec`' : undefined,
   ]
   for (const note of notes) if (note !== undefined) warn(note)

@@ -136,6 +136,7 @@ export class Confinements {
       ...confinement,
       ...(allowedPrivate && { allowedPrivate }),
       hasNetwork: network !== 'none',
+      unallocatedGpus: rules.unallocatedGpusOf(order),
       guard: typeof network === 'object' ? { relay: network } : {},
     }
   }

@@ -7,6 +7,7 @@ import {
   IMAGES_ATTRIBUTE,
   ISOLATION_ATTRIBUTE,
   USER_IDS_ATTRIBUTE,
+  type UnitGpu,
   type UnitOrder,
 } from '../protocol/index.ts'
 import { findCgroups, type CgroupDriver } from './cgroup/index.ts'
@@ -175,6 +176,8 @@ export interface OwnerRules {
   nameOf?(member: string): string | undefined
   /** Returns a member's fixed local account, if there is one. */
   accountOf(member: string): UnitUser | undefined
+  /** Returns the GPUs for a unit that selects GPU nodes with `where` but requests no GPU. */
+  unallocatedGpusOf(order: UnitOrder): readonly UnitGpu[]
   mounts(): readonly SharedMount[]
   /** Returns the software that the node's fleet profile has installed for jobs. */
   packages?(): ManagedPackages | undefined

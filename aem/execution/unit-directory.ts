@@ -26,6 +26,7 @@ import {
   parseElementId,
   type OutputStream,
   type UnitExit,
+  type UnitGpu,
   type UnitOrder,
   type UnitUsage,
   type UnitId,
@@ -692,5 +693,6 @@ export interface Confinement {
   /** Set if the machine's owner has closed private networks to transfers for the unit: the ranges that stay open. */
   readonly allowedPrivate?: readonly string[]
   readonly shares?: readonly SharedMount[]
+  readonly unallocatedGpus?: readonly UnitGpu[]
   readonly gpuAccess?: GpuAccess
 }

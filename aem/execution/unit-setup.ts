@@ -166,7 +166,7 @@ export class UnitSetup {
   /** Returns whether a new unit with this order would be confined like a running one. */
   isConfinedAs({ confinement, order: { devices } }: Unit, order: UnitOrder): boolean {
     const termsOf = (one: Unit['confinement']): unknown =>
-      one && [one.hasNetwork, one.user?.uid, one.guard, one.allowedPrivate, one.shares]
+      one && [one.hasNetwork, one.user?.uid, one.guard, one.allowedPrivate, one.shares, one.unallocatedGpus]
     return isDeepStrictEqual(
       [termsOf(confinement), devices],
       [termsOf(this.#confinements.confine(order)), order.devices],
@@ -202,7 +202,7 @@ export class UnitSetup {
     await this.caches?.provide(unit)
     if (order.kerberos) await this.#dependencies.kerberos!.provide(unit)
     if (!needsLeftoverWatch(unit)) directory.markQuiet()
-    if (order.devices?.length) await directory.markSlept(readSleptS())
+    if (order.devices?.length || order.seesGpus) await directory.markSlept(readSleptS())
     if (order.console) await createConsole(directory)
     requireNotCancelled(unit)
     if (order.folder?.mounted) return join(folderOf(order, directory), order.workdir ?? '')

@@ -263,7 +263,6 @@ export {
   earlierJobFor,
   RUN_LABELS,
   SAME_ELEMENT,
-  mentionsGpusOnly,
   readDescription,
   requirementOf,
   defaultRetries,

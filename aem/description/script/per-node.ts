@@ -1,5 +1,5 @@
 import { taskCountOf, tasksPerNode, type JobFields } from '../../protocol/index.ts'
-import type { Draft } from '../draft.ts'
+import type { Draft, Origin } from '../draft.ts'
 import type { ReadOptions } from '../job-text.ts'
 import type { Template } from '../shell.ts'
 import { exports, STREAM_NAMES, type Batch } from './batch.ts'
@@ -9,7 +9,7 @@ import { readSbatch, type SlurmScript } from './sbatch/index.ts'
 
 /**
  * Translates `#SBATCH` lines with the meaning that they had in the first release: the script runs on every node, in an
- * empty sandbox. Except for GPUs, the options that the release accepted yield only fields of job format 1.
+ * empty sandbox. The options that the release accepted yield only fields of job format 1.
  */
 export function readPerNodeSbatch(
   directives: readonly Directive[],
@@ -21,12 +21,25 @@ export function readPerNodeSbatch(
   const { chdir, exported, origins } = slurm.batch
   if (chdir) draft.set(['workdir'], chdir.value, chdir.origin)
   if (exported) exportVariables(draft, exported, { overrides }, exported.origin)
+  selectGpuNodes(draft, directives[0]?.origin ?? { line: 0, column: 1, name: '--gres' })
   const streams = { ...slurm.batch.streams }
   for (const stream of STREAM_NAMES) streams[stream] = origins[stream] && streams[stream]?.map(perNodePlaceholder)
   const isArray = draft.has('array') || Boolean(native['array'] ?? overrides['array'])
   const batch: Batch = { streams, origins, before: [slurmVariables(draft, isArray)] }
   draft.remove('tasks')
   return { ...slurm, batch }
+}
+
+/** Replaces a request for GPUs with a condition on the nodes. */
+function selectGpuNodes(draft: Draft, origin: Origin): void {
+  const { count, model } = (draft.get(['gpus']) ?? {}) as { count?: number; model?: string }
+  // Only an allocation can select devices by their memory.
+  if (draft.get(['gpus', 'min-memory']) !== undefined) return
+  draft.remove('gpus')
+  if (!count) return
+  draft.require(`Gpus >= ${count}`, origin)
+  if (model) draft.require(`regexp(${JSON.stringify(model.replaceAll('.', '[.]'))}, GpuModel, "i")`, origin)
+  draft.note(origin, 'the job runs on nodes that have GPUs, but none is allocated to it')
 }
 
 const PLACEHOLDER_VARIABLES: Readonly<Record<string, string>> = {

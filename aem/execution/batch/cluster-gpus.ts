@@ -7,9 +7,15 @@ export function mostPerHost(groups: readonly GpuGroup[]): GpuGroup[] {
   return [...new Map(ascending.map((group) => [`${group.model} ${group.memoryBytes}`, group])).values()]
 }
 
-/** Translates a unit's GPU request into the cluster's terms. */
-export function batchGpusOf({ gpus }: Pick<UnitOrder, 'gpus'>, cluster: readonly GpuGroup[]): GpuGroup | undefined {
-  if (!gpus?.count) return undefined
+/**
+ * Translates a unit's GPU request into the cluster's terms. A job that only selects GPU nodes gets one device, because
+ * the batch system would otherwise hide them all.
+ */
+export function batchGpusOf(
+  { gpus, seesGpus }: Pick<UnitOrder, 'gpus' | 'seesGpus'>,
+  cluster: readonly GpuGroup[],
+): GpuGroup | undefined {
+  if (!gpus?.count) return seesGpus && cluster.length > 0 ? { count: 1 } : undefined
   const { count } = gpus
   const memoryBytes = Math.max(gpus.memoryBytes ?? 0, gpus.minMemoryBytes ?? 0)
   const model = gpus.model && cluster.findLast((group) => isSuitableGpu(gpus, group))?.model

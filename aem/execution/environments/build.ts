@@ -159,7 +159,7 @@ async function startTool(directory: UnitDirectory, build: Build, cgroup: Cgroup 
 
 /** Returns the GPUs that an isolated unit and its build can see. */
 export function isolatedGpusOf({ order, confinement }: Unit): readonly UnitGpu[] {
-  return (confinement && order.devices) ?? []
+  return (confinement && (order.devices ?? confinement.unallocatedGpus)) ?? []
 }
 
 /** Creates a cgroup with the unit's limits. Like a unit, a build runs without one if that fails. */

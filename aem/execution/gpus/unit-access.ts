@@ -10,7 +10,8 @@ type Confined = Pick<Confinement, 'image' | 'gpuAccess'> | undefined
 const SELECTING: ReadonlySet<string> = new Set(['CUDA_VISIBLE_DEVICES', 'ROCR_VISIBLE_DEVICES', 'HIP_VISIBLE_DEVICES'])
 
 /** Adds a unit's GPUs and their driver to its confinement, which must already have its image. */
-export async function withGpuAccess(confinement: Confinement, { devices: gpus = [] }: UnitOrder): Promise<Confinement> {
+export async function withGpuAccess(confinement: Confinement, { devices }: UnitOrder): Promise<Confinement> {
+  const gpus = devices ?? confinement.unallocatedGpus ?? []
   if (gpus.length === 0) return confinement
   const { planGpuAccess } = await import('../gpu-drivers/index.ts')
   const { user, image } = confinement

@@ -12,7 +12,7 @@ import type { Unit } from '../unit.ts'
 /** The fields that need nothing for each element but its command and variables. Any other field rules runners out. */
 const SERVED_FIELDS: ReadonlySet<string> = new Set<keyof UnitOrder>([
   ...(['unitId', 'jobId', 'name', 'index', 'count', 'array', 'attempt', 'controller', 'holders', 'owner'] as const),
-  ...(['peers', 'leaseMs', 'frozenMsMax', 'cores', 'requestsOneCore', 'memoryBytes', 'priority'] as const),
+  ...(['peers', 'leaseMs', 'frozenMsMax', 'cores', 'requestsOneCore', 'memoryBytes', 'seesGpus', 'priority'] as const),
   ...(['run', 'items', 'env', 'envFrom', 'secrets', 'limits', 'isolate', 'inputs', 'folder', 'outputs'] as const),
   ...(['workdir', 'volumes', 'loans', 'writtenBy', 'revision', 'queue'] as const),
 ])

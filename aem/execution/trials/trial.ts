@@ -87,6 +87,7 @@ function withMounts(rules: OwnerRules, mounts: readonly SharedMount[]): OwnerRul
     isolates: (member) => rules.isolates(member),
     networkOf: (order) => rules.networkOf(order),
     accountOf: () => undefined,
+    unallocatedGpusOf: () => [],
     mounts: () => [...rules.mounts(), ...mounts],
   }
 }

@@ -41,6 +41,7 @@ import { NodeBlocklist, PREEMPTS_ATTRIBUTE, type Avoided } from '../placement/in
 import {
   LeaderContext,
   type JobPorts,
+  type OfferedGpu,
   type JobStore,
   type JobContext,
   type Leadership,
@@ -209,6 +210,11 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   /** Deletes the files of a finished local unit to free disk space. Returns false if they may still be needed. */
   discard(unitId: UnitId): Promise<boolean> {
     return this.#openHost().discard(unitId)
+  }
+
+  /** The GPUs that the worker offers. */
+  get gpus(): readonly OfferedGpu[] {
+    return this.#ports?.worker.gpus?.list() ?? []
   }
 
   /** Stops accepting new units on this node. */

@@ -182,4 +182,3 @@ export {
   type UriMap,
 } from './mappings.ts'
 export type { ChildLimits } from './children.ts'
-export { mentionsGpusOnly } from './implied-gpus.ts'

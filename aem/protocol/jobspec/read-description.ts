@@ -1,5 +1,4 @@
 import type { JobDescription } from './description.ts'
-import { withImpliedGpus } from './implied-gpus.ts'
 import { JOB_FIELDS, type JobField } from './job-fields.ts'
 import { checkTransfers, checkVolumes } from './staging/index.ts'
 import { FieldReader, malformedJob } from './fields/index.ts'
@@ -38,7 +37,7 @@ export function readDescription(value: unknown): JobDescription {
       `${checkpoint.tool} would save the secrets to disk; use \`checkpoint: true\` instead, or give a batch script \`--export=NONE\` and \`--env\``,
     )
   if (/[\n\r]/.test(description.name)) throw malformedJob(['name'], 'the name must be a single line')
-  return withImpliedGpus(description)
+  return description
 }
 
 function readFields(job: FieldReader): JobDescription {

@@ -93,6 +93,7 @@ export {
   ownsJobsOf,
   serviceGrantOf,
   SUBMIT_ACTION,
+  usesUnallocatedGpus,
   type CheckedStatement,
   type CheckStatement,
   type Submission,

@@ -206,6 +206,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(memoryBytes > 0 && { memoryBytes }),
     ...(description.gpus && { gpus: description.gpus }),
     ...(description.exclusive && { exclusive: true }),
+    ...(usesUnallocatedGpus(description) && { seesGpus: true }),
     ...(description.priority !== undefined && { priority: description.priority }),
     limits: description.limits,
     ...(description.revision !== undefined && { revision: description.revision }),
@@ -251,6 +252,11 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(description.alerts && { alerts: description.alerts }),
     ...supervisionOrderOf(description),
   }
+}
+
+/** Returns whether a job selects GPU nodes by an attribute, label or name instead of requesting devices. */
+export function usesUnallocatedGpus({ gpus, where, rank = '' }: JobDescription): boolean {
+  return gpus === undefined && /gpu|cuda|nvidia|rocm/i.test(`${where} ${rank}`)
 }
 
 /** Returns whether the job starts from another job's checkpoint or sandbox files. */

@@ -109,6 +109,8 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly exclusive?: boolean
   /** The GPUs that the worker has allocated. All others are hidden from the unit. If absent, none are hidden. */
   readonly devices?: readonly UnitGpu[]
+  /** Whether the job selects GPU nodes without `gpus`. It then sees their devices, but none is allocated. */
+  readonly seesGpus?: boolean
   /** The unit's queue priority. Default: 0. */
   readonly priority?: number
   readonly limits: UnitLimits
@@ -282,6 +284,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   exclusive: shape.optional(shape.boolean),
   devices: shape.optional(unitGpus),
   requestsOneCore: shape.optional(shape.boolean),
+  seesGpus: shape.optional(shape.boolean),
   priority: shape.optional(shape.integer(-PRIORITY_MAX, PRIORITY_MAX)),
   limits: shape.record({
     timeMs: shape.optional(shape.integer()),

@@ -31,12 +31,12 @@ export class JobPolicy {
   }
 
   get #policyKey(): string {
-    const { job } = this.#subject
+    const { job, seesGpus } = this.#subject
     const key = this.#ports.policy?.classOf(requestOf(this.#subject))
     if (job.kerberos) return `${key ?? ''} ${this.#subject.owner} kerberos ${job.isolate?.network}`
     if (job.isolate?.network) return `${key ?? ''} ${this.#subject.owner} network`
     if (this.#hasQuota) return `${key ?? ''} ${this.#subject.owner}`
-    return key !== undefined && job.exclusive ? `${key} ${this.#subject.owner}` : (key ?? '')
+    return key !== undefined && (job.exclusive || seesGpus) ? `${key} ${this.#subject.owner}` : (key ?? '')
   }
 
   /** Returns why a node must not even see the job's submission, if that is so. */

@@ -1,6 +1,7 @@
 import { grantsAccess, requireQueue, RoostError, type NamedQueue } from '../../../overlay/index.ts'
 import { bytesText, spanText } from '../base/index.ts'
 import { allocatedBytes, mergeFields, readDescription, type JobDescription, type JobFields } from '../jobspec/index.ts'
+import { usesUnallocatedGpus } from '../model/index.ts'
 import type { CommonPorts } from '../ports/index.ts'
 
 /**
@@ -51,7 +52,7 @@ const LIMITS: readonly Limit[] = [
   {
     setting: 'maxGpus',
     label: 'GPUs',
-    of: (job) => job.gpus?.count ?? (job.exclusive ? Infinity : 0),
+    of: (job) => job.gpus?.count ?? (job.exclusive || usesUnallocatedGpus(job) ? Infinity : 0),
   },
   { setting: 'priority', label: 'priority', of: ({ priority = 0 }) => priority },
 ]

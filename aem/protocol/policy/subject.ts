@@ -8,7 +8,7 @@ import {
   parseImageReference,
 } from '../jobspec/index.ts'
 import type { JobDescription, Span } from '../jobspec/index.ts'
-import type { JobView, UnitOrder } from '../model/index.ts'
+import { usesUnallocatedGpus, type JobView, type UnitOrder } from '../model/index.ts'
 import { networkBootDenialOf, type SubmittedJob } from './network-boot.ts'
 
 /** The facts about a job that policies see. A controller takes them from the job, and a worker from its verified order. */
@@ -18,6 +18,7 @@ export interface PolicySubject {
   readonly nodes: number
   readonly arraySize: number
   readonly reserved: Span | undefined
+  readonly seesGpus: boolean
   readonly image: string
   /** Why network-booted nodes must not get the job. Only a controller can enforce that, so an order has no such reason. */
   readonly networkBootDenial?: string | undefined
@@ -32,13 +33,14 @@ export function subjectOf(view: SubmittedJob & Pick<JobView, 'owner' | 'size' | 
     nodes: size,
     arraySize: array ? elementCountOf(array) : 1,
     reserved,
+    seesGpus: usesUnallocatedGpus(job),
     image: imageOf(job.container, (name) => isStaged(name, job.stage)),
     networkBootDenial: networkBootDenialOf(view),
   }
 }
 
 export function subjectOfOrder(order: UnitOrder): PolicySubject {
-  const { owner, peers, absent = [], array, reserved, inputs, remoteInputs = [] } = order
+  const { owner, peers, absent = [], array, reserved, seesGpus = false, inputs, remoteInputs = [] } = order
   return {
     owner,
     job: order,
@@ -46,16 +48,17 @@ export function subjectOfOrder(order: UnitOrder): PolicySubject {
     nodes: new Set(peers.filter((_, index) => index === order.index || !absent.includes(index))).size,
     arraySize: array?.count ?? 1,
     reserved,
+    seesGpus,
     image: imageOf(order.container, (name) => [...inputs, ...remoteInputs].some((input) => input.name === name)),
   }
 }
 
-/** Builds the request. If a job takes a whole node, the node's attributes give the real size. */
+/** Builds the request. If a job takes a whole node or sees all its GPUs, the node's attributes give the real size. */
 export function requestOf(subject: PolicySubject, node: Attributes = {}): PolicyRequest {
-  const { owner: member, job, nodes, arraySize, reserved, image } = subject
+  const { owner: member, job, nodes, arraySize, reserved, seesGpus, image } = subject
   const { name, exclusive = false, priority = 0, limits } = job
   const cores = exclusive ? Math.max(job.cores, countOf(node['JobCores'] ?? node['Cores'])) : job.cores
-  const gpus = job.gpus?.count ?? (exclusive ? countOf(node['Gpus']) : 0)
+  const gpus = job.gpus?.count ?? (exclusive || seesGpus ? countOf(node['Gpus']) : 0)
   const memoryBytes = allocatedBytes(job)
   const size = { name, nodes, cores, totalCores: nodes * cores, gpus, totalGpus: nodes * gpus, memoryBytes, exclusive }
   if (reserved) {

@@ -29,13 +29,13 @@ export class NodeInventory {
 
   /** Records a unit's allocation in its order, where the launcher and a restarted daemon find it. */
   completeOrder(order: UnitOrder, allocated: Resources): UnitOrder {
-    const { gpus } = order
+    const { gpus, seesGpus } = order
     const devices = this.devices
       .filter(({ id }) => shareIn(allocated, id) > 0)
       .map(({ isBusy: _isBusy, uuid: _uuid, ...device }): UnitGpu =>
         gpus?.memoryBytes && device.memoryBytes ? { ...device, sharedBytes: gpus.memoryBytes } : device,
       )
-    const isRestricted = devices.length > 0 || gpus?.count === 0 || this.#ports.gpus?.hidesDevices
+    const isRestricted = devices.length > 0 || gpus?.count === 0 || (this.#ports.gpus?.hidesDevices && !seesGpus)
     return { ...order, cores: allocated.cores, ...(isRestricted && { devices }) }
   }
 

@@ -136,6 +136,15 @@ export class UnitGrants {
     slotGrant.release(startOf(unit))
   }
 
+  /** Hides the GPUs that a unit would see without an allocation, if its owner has a quota for them. */
+  restrict(order: UnitOrder): UnitOrder {
+    const { quotas, ports } = this.#parts
+    if (order.devices || !order.seesGpus || ports.isCluster) return order
+    return quotas.rules.computeAccounts(order.owner).some(({ gpus }) => gpus !== undefined)
+      ? { ...order, devices: [] }
+      : order
+  }
+
   /** Returns the grant of a unit whose confirmation has failed. */
   abort(unitId: UnitId): void {
     if (this.#acquired.delete(unitId)) this.#channel.remove(unitId, { endedMs: 0 })

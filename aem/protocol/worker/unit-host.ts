@@ -236,19 +236,20 @@ export class UnitHost {
       this.resources.release(unitId)
       return Promise.resolve(undefined)
     }
+    const restricted = this.#runner.grants?.restrict(allocated) ?? allocated
     const launch = (unit: UnitRecord): void => {
       this.resources.claims.started(unitId)
       this.#runner.launch(unit)
       this.#reclaimer?.watch()
     }
     if (journal) {
-      const events = leasedEventsOf(allocated, Math.floor(this.#context.runtime.wallMs))
+      const events = leasedEventsOf(restricted, Math.floor(this.#context.runtime.wallMs))
       const unit = this.#add(events, askedMs, { grant })
       unit.defer(events, journal)
       launch(unit)
       return Promise.resolve(unit)
     }
-    const starting = this.#admit(allocated, askedMs, { grant })
+    const starting = this.#admit(restricted, askedMs, { grant })
       .then((): JobReply => {
         launch(this.#units.get(unitId)!)
         return { type: 'noted' }
@@ -410,8 +411,9 @@ export class UnitHost {
     return { type: 'noted' }
   }
 
-  #admitWithinQuota(order: UnitOrder, askedMs: number): Promise<JobReply> {
+  #admitWithinQuota(allocated: UnitOrder, askedMs: number): Promise<JobReply> {
     const { grants } = this.#runner
+    const order = grants?.restrict(allocated) ?? allocated
     if (!grants?.applies(order)) return this.#admit(order, askedMs)
     return grants.acquire(order).then((result) => {
       if ('unitId' in result) return this.#admit(result, askedMs)

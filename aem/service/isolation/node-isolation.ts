@@ -23,6 +23,7 @@ import {
   JOB_NETWORK_ATTRIBUTE,
   NETWORK_ONLY_FOR_ATTRIBUTE,
   OWNER_ONLY_ATTRIBUTE,
+  type UnitGpu,
   type UnitOrder,
   principalOf,
 } from '../../protocol/index.ts'
@@ -52,6 +53,8 @@ type IsolationHost = Pick<
 interface Options {
   /** Default: whether this process runs as root. */
   readonly isRoot?: boolean
+  /** Returns the GPUs that the node lends. */
+  readonly gpus?: () => readonly UnitGpu[]
 }
 
 const GROUP_PREFIX = 'group:'
@@ -80,7 +83,7 @@ export class NodeIsolation implements OwnerRules {
 
   private constructor(host: IsolationHost, options: Options) {
     this.#host = host
-    this.#options = { isRoot: process.getuid?.() === 0, ...options }
+    this.#options = { isRoot: process.getuid?.() === 0, gpus: () => [], ...options }
     this.#file = settingsFile(join(host.dataDir, 'isolation.json'))
     this.#configured = configuredSettings(host.config)
     this.#pool = userPoolOf(host.config)
@@ -188,6 +191,11 @@ export class NodeIsolation implements OwnerRules {
   accountOf(member: string): UnitUser | undefined {
     const user = this.#mappedUser(member)
     return typeof user === 'string' ? undefined : user
+  }
+
+  unallocatedGpusOf({ seesGpus, devices, isolate, container }: UnitOrder): readonly UnitGpu[] {
+    // A root daemon, and isolation on request, have always hidden them.
+    return seesGpus && !(devices ?? isolate ?? container) && !this.#options.isRoot ? this.#options.gpus() : []
   }
 
   mounts(): readonly SharedMount[] {

@@ -12,8 +12,8 @@ export interface Machine {
 }
 
 /** Finds out how this machine can run and confine units. */
-export async function probeMachine({ host, settings, shutdown }: Basis): Promise<Machine> {
-  const isolation = await NodeIsolation.open(host)
+export async function probeMachine({ host, settings, agent, shutdown }: Basis): Promise<Machine> {
+  const isolation = await NodeIsolation.open(host, { gpus: () => agent.gpus })
   const sharing = new MachineSharing()
   const processLimits = new ProcessLimits(host, () => sharing.ledger?.pinnedCount ?? 0)
   // A running plugin has closed the limits earlier, with its lending. This covers a failed start.

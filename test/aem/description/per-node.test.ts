@@ -10,19 +10,16 @@ const read = (...lines: string[]): JobText =>
   parseJobText(['#!/bin/sh', ...lines].join('\n'), 'job.sh', undefined, { directory: '/project', env: { MINE: '1' } })
 
 test('`batch: false` gives a job of format 1 without a folder or inherited variables', () => {
-  const { description } = read('#SBATCH -N 2 -n 4 --export=ALL,A=1 -D sub -i in', PER_NODE)
+  const { description } = read('#SBATCH -N 2 -n 4 --gres=gpu:a100:2 --export=ALL,A=1 -D sub -i in', PER_NODE)
   expect(jobFormatOf(description) > 1).toBe(false)
   expect(description).toMatchObject({
     nodes: 2,
     cores: 2,
+    where: '(Gpus >= 2) && (regexp("a100", GpuModel, "i"))',
     env: { A: '1' },
     stage: { in: ['sub/in'], out: [] },
   })
   expect(description.env).not.toHaveProperty('MINE')
-})
-
-test('`batch: false` allocates GPUs', () => {
-  expect(read('#SBATCH --gres=gpu:a100:2', PER_NODE).description.gpus).toEqual({ count: 2, model: 'a100' })
 })
 
 test('`batch: false` sets the SLURM_ variables and file names of the first release', () => {

@@ -12,6 +12,7 @@ import type { Host } from '../../../overlay/contract/index.ts'
 import { NODE, orderFor, quiet, temporaryDirectory } from '../execution/fixture.ts'
 
 const ABLE: HostCapabilities = { isolator: { name: 'bubblewrap', wrap: () => [] } }
+const GPU = { id: '0', index: 0, vendor: 'nvidia', selector: '0', files: ['/dev/nvidia0'] } as const
 const UNABLE: HostCapabilities = { isolationProblem: 'no namespaces' }
 
 async function open({
@@ -23,7 +24,7 @@ async function open({
 } = {}) {
   for (const name of ['private/data/units', 'sets/inner']) mkdirSync(join(base, name), { recursive: true })
   const host = { self: NODE, dataDir: join(base, 'private/data'), config, trust, log: quiet }
-  const isolation = await NodeIsolation.open(host, { isRoot })
+  const isolation = await NodeIsolation.open(host, { isRoot, gpus: () => [GPU] })
   const confinements = new Confinements(isolation.applyTo(found), { units: () => [], unloaded: () => [] })
   return {
     base,
@@ -125,6 +126,13 @@ test('passes on a proxy and opens its address, unless jobs would learn a login',
   await expect(isolation.change({ type: 'set', proxy: 'http://ana:secret@10.0.0.5' })).rejects.toThrow('login')
   await expect(isolation.change({ type: 'set', proxy: 'ftp://10.0.0.5' })).rejects.toThrow('expected a URL')
   expect((await isolation.change({ type: 'set', proxy: false })).proxy).toBeUndefined()
+})
+
+test('a job that only selects a GPU node keeps the GPUs that the node lends', async () => {
+  const { confine } = await open()
+  expect(confine('other', { seesGpus: true })?.unallocatedGpus).toEqual([GPU])
+  expect(confine('other', { seesGpus: true, isolate: { network: true } })?.unallocatedGpus).toEqual([])
+  expect(confine('other')?.unallocatedGpus).toEqual([])
 })
 
 test('refuses the jobs of a member whose account cannot be used', async () => {

@@ -47,7 +47,7 @@ test.each([
   [['--gpus', 'a100:1'], '1 [1]'],
   [['--exclusive'], '6 [0,1]'],
   [['--cores', '6'], '6 []'],
-  [['--where', 'Gpus >= 2'], '1 [0,1]'],
+  [['--where', 'Gpus >= 1'], '1 [all]'],
 ])('run %j gets the cores and GPUs %s', async (options, seen) => {
   const { stdout, stderr } = await machine.run(
     'run',

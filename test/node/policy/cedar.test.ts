@@ -154,7 +154,7 @@ test('similar requests share a decision, which follows changes of group', async 
 test('rules see what a job really gets', () => {
   const seen = (fields: object) => jobRequest(BOB, fields, { Cores: 64, Gpus: 4 }).resource.attributes
   expect(seen({ exclusive: true, nodes: 2 })).toMatchObject({ cores: 64, totalCores: 128, gpus: 4, totalGpus: 8 })
-  expect(seen({ where: 'Gpus > 0' })).toMatchObject({ cores: 1, gpus: 0 })
+  expect(seen({ where: 'Gpus > 0' })).toMatchObject({ cores: 1, gpus: 4 })
   expect(seen({ container: 'docker://python' })).toMatchObject({ image: 'docker://docker.io/library/python:latest' })
   expect(seen({ container: 'base.tar', stage: { in: ['base.tar'] } })).toMatchObject({ image: 'file:base.tar' })
 })

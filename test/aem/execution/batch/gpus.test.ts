@@ -48,3 +48,10 @@ test.each([
   const request = { ...REQUEST, isSpread: true, gpus: { count: 2 } }
   expect(BATCH_SYSTEMS[name]!.submit(request, { options: [] }).arguments).toContain(option)
 })
+
+test('a job that only selects GPU nodes gets one GPU, if the cluster has any', () => {
+  expect([[{ count: 4 }], []].map((cluster) => batchGpusOf({ seesGpus: true }, cluster))).toEqual([
+    { count: 1 },
+    undefined,
+  ])
+})

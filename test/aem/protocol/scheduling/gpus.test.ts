@@ -89,10 +89,10 @@ test.each([{ model: 'a100' }, { memory: '30GiB' }, { 'min-memory': '30GiB' }])(
   },
 )
 
-test('a job that only selects GPU nodes sees none of their devices', async () => {
+test('a job that only selects GPU nodes sees their devices', async () => {
   const one = new GpuGrid()
   const [order] = one.running(await one.submit({ where: 'Gpus >= 1' }))
-  expect(order!.devices).toEqual([])
+  expect(order!.devices).toBeUndefined()
 })
 
 test('backfill lends a GPU only to jobs that end before the first in the queue needs it', async () => {
