@@ -52,7 +52,7 @@ test('serves only the files that the job names, and only to its worker', async (
   expect(await (await node.read(request('in'), {})).text()).toBe('input')
   await expect(node.read(request('other'), {})).rejects.toThrow('does not name')
   await expect(node.read(request('in', 'bystander'), {})).rejects.toThrow('is not running')
-  for (const path of ['in', 'outer', 'out/../in', 'out/%2e%2e/in', 'out/src/main.c'])
+  for (const path of ['in', 'outer', 'out/../in', 'out/%2e%2e/in', 'out/.bashrc', 'out/src/.git/config'])
     await expect(node.permit(request(path))).rejects.toThrow('does not name')
 })
 
