@@ -1,9 +1,8 @@
-import { isUtf8 } from 'node:buffer'
 import { open } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import type { CsvRow } from '../../lib/terminal/index.ts'
+import { decodeText, type CsvRow } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { encodingOf, type Each } from '../protocol/index.ts'
+import type { Each } from '../protocol/index.ts'
 import { parseTable } from './item-table.ts'
 import { unreadable } from './submission.ts'
 
@@ -38,7 +37,7 @@ export async function readItemFile(file: string, each: Each, directory: string):
   const label = file === '-' ? 'standard input' : file
   const bytes = await readStart(file, directory).catch(unreadable(label))
   const notes: string[] = []
-  const text = decode(bytes, label, each, notes)
+  const text = decode(bytes, label)
   if (text.trim() === '') throw new RoostError('USAGE', `there is nothing to run: ${label} is empty`)
   const table = each.table === undefined ? undefined : parseTable(text, label, notes)
   const rows = table?.rows ?? (each.commands === undefined ? linesOf(text) : commandsOf(text, label, notes))
@@ -60,21 +59,13 @@ export async function readItemFile(file: string, each: Each, directory: string):
   }
 }
 
-/** Returns a file's text with LF line endings. Only a table may be in Windows-1252, which is Excel's default. */
-function decode(bytes: Buffer, label: string, { table }: Each, notes: string[]): string {
+/** Returns a file's text with LF line endings. */
+function decode(bytes: Buffer, label: string): string {
   if (WORKBOOK_SIGNATURES.includes(bytes.toString('hex', 0, 4)))
     throw refusal(`${label} is a workbook or an archive, not text`, 'save the sheet as "CSV UTF-8", and give that file')
   if (bytes.length > FILE_BYTES_MAX)
     throw refusal(`${label} is larger than ${FILE_BYTES_MAX} bytes`, 'split it over several jobs')
-  const isLegacy = table !== undefined && encodingOf(bytes) === 'utf-8' && !isUtf8(bytes)
-  const text = new TextDecoder(isLegacy ? 'windows-1252' : encodingOf(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
-  const bad = text.split('\n').findIndex((line) => line.includes('\0') || line.includes('\uFFFD'))
-  if (bad !== -1) throw refusal(`${label}:${bad + 1}: this line is not UTF-8 text`, 'save the file as UTF-8')
-  if (isLegacy) {
-    const example = JSON.stringify(/\w{0,20}\P{ASCII}\p{L}{0,20}/u.exec(text)?.[0])
-    notes.push(`${label} is read as Windows-1252; if ${example} is wrong, save it as UTF-8`)
-  }
-  return text
+  return decodeText(bytes, label, 'FILE_UNREADABLE').replaceAll(/\r\n?/g, '\n')
 }
 
 function linesOf(text: string): CsvRow[] {

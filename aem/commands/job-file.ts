@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { decodeText } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import {
@@ -14,7 +15,6 @@ import {
   type ReadIncluded,
   type ReadOptions,
 } from '../description/index.ts'
-import { encodingOf } from '../protocol/index.ts'
 import { unreadable, withMappings } from '../client/index.ts'
 import { withInvocation } from './invocation.ts'
 
@@ -104,10 +104,5 @@ function hasInterpreterLine(bytes: Uint8Array): boolean {
 
 /** Decodes a job file as UTF-8 or UTF-16, or a script byte for byte. */
 export function decodeJobFile(bytes: Uint8Array, file: string): string {
-  if (hasInterpreterLine(bytes)) return decodeScript(bytes)
-  try {
-    return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes)
-  } catch (cause) {
-    throw new RoostError('JOB_MALFORMED', `${file}: a job file must be UTF-8 text`, { cause, file })
-  }
+  return hasInterpreterLine(bytes) ? decodeScript(bytes) : decodeText(bytes, file, 'JOB_MALFORMED')
 }

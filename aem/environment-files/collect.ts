@@ -2,6 +2,7 @@ import { accessSync, constants, existsSync, globSync, readdirSync, readFileSync,
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import { parse as parseToml } from 'smol-toml'
 import { isScalar, isSeq, visit } from 'yaml'
+import { decodeText } from '../../lib/terminal/index.ts'
 import { parseYaml } from '../../lib/common/yaml/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { selectFiles } from '../data/folders/scan/index.ts'
@@ -265,9 +266,7 @@ function readText(file: string): string {
   const found = statSync(file)
   if (!found.isFile() || found.size > TEXT_BYTES_MAX)
     throw new RoostError('FILE_UNREADABLE', `env-from: ${file} must be a file of at most ${bytesText(TEXT_BYTES_MAX)}`)
-  const bytes = readFileSync(file)
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)]
-  return new TextDecoder(encoding).decode(bytes).replaceAll(/\r\n?/g, '\n')
+  return decodeText(readFileSync(file), file, 'FILE_UNREADABLE').replaceAll(/\r\n?/g, '\n')
 }
 
 /** Returns the absolute paths of a local package's source files, under the ignore rules of a job's folder. Adds to `notes`. */

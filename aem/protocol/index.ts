@@ -23,7 +23,6 @@ export {
   scriptOf,
   cpuMsOf,
   elementIdOf,
-  encodingOf,
   EVENT_DATA_CHARS_MAX,
   EVENTS_COUNT_MAX,
   isEventName,

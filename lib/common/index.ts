@@ -1,6 +1,7 @@
 export { countBufferGarbage } from './buffer-garbage.ts'
 export { runCleanups, startOrUndo } from './cleanups.ts'
 export { DiskCipher } from './disk-cipher.ts'
+export { decodeEscaped, decodeEscapedParts, encodeEscaped } from './escaped-bytes.ts'
 export { isInExecve } from './execve.ts'
 export { mailMessage } from './mail-message.ts'
 export { measureFreeMemory, measureTotalMemory } from './memory.ts'

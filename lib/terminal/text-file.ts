@@ -1,7 +1,8 @@
 import { createReadStream } from 'node:fs'
 import { RoostError } from '../../overlay/index.ts'
+import { decodeText } from './encoding.ts'
 
-/** Reads a file, or standard input for `-`. Accepts UTF-8, and UTF-16 with a BOM. Throws `USAGE`. */
+/** Reads a file, or standard input for `-`. Throws `USAGE` if it is too long or `decodeText` refuses it. */
 export async function readTextFile(file: string, bytesMax: number): Promise<string> {
   let bytes = Buffer.alloc(0)
   try {
@@ -12,11 +13,5 @@ export async function readTextFile(file: string, bytesMax: number): Promise<stri
   } catch (cause) {
     throw new RoostError('USAGE', `${file} cannot be read: ${(cause as Error).message}`, { cause })
   }
-  return decodeText(bytes)
-}
-
-/** Decodes UTF-8, or UTF-16 with a BOM. */
-export function decodeText(bytes: Uint8Array): string {
-  const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8'
-  return new TextDecoder(encoding).decode(bytes)
+  return decodeText(bytes, file === '-' ? 'standard input' : file)
 }

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, resolve } from 'node:path'
 import { isMap, isScalar, LineCounter, parseDocument, type Document, type Node, type Pair } from 'yaml'
-import { decodeText, portableDuration } from '../../lib/terminal/index.ts'
+import { decodeText, encodingOf, portableDuration } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { checkLayer, type Fault } from './check.ts'
 import { warnIfDigitsLost, type Warn } from './label.ts'
@@ -30,22 +30,24 @@ interface ReadOptions {
 
 /** Reads and validates a configuration file. Throws `FILE_UNREADABLE`, or `CONFIG_MALFORMED` with a line and column. */
 export async function readConfigFile(file: string, options: ReadOptions): Promise<Layer> {
-  const text = await readText(file).catch((error: unknown) => {
-    if (options.salvages && options.isDefault) return ''
+  const bytes = await readBytes(file).catch((error: unknown) => {
+    if (options.salvages && options.isDefault) return new Uint8Array()
     throw error
   })
   try {
-    return await parseConfig(text, file, options)
+    return await parseConfig(textOf(bytes, file), file, options)
   } catch (error) {
+    // An invalid byte on another line leaves no doubt about the directories.
+    const text = new TextDecoder(encodingOf(bytes)).decode(bytes).replaceAll('\r', '\n')
     const lines: readonly string[] = text.match(/^[^#\n]*(?<![\w/-])(data|user)["']?[ \t]*[:=].*/gm) ?? []
-    if (!options.salvages || !lines.every((line) => /^(data|user):/.test(line))) throw error
+    if (!options.salvages || !lines.every((line) => /^(data|user):[^\uFFFD]*$/.test(line))) throw error
     return parseConfig(lines.join('\n'), file, {})
   }
 }
 
 /** Returns the `CONFIG_MALFORMED` error for a fault in a file that is otherwise valid. */
 export async function errorAt(file: string, { path, message, hint }: Fault): Promise<RoostError> {
-  const text = await readText(file)
+  const text = textOf(await readBytes(file), file)
   const { document, refuse } = parseText(text, file)
   const plugins = document.get('plugins')
   const names = isMap(plugins) ? plugins.items.map(({ key }) => String(key)) : []
@@ -53,14 +55,18 @@ export async function errorAt(file: string, { path, message, hint }: Fault): Pro
   return refuse(message, offsetOf(document, written ? path.with(1, written) : path), hint)
 }
 
-async function readText(file: string): Promise<string> {
+async function readBytes(file: string): Promise<Uint8Array> {
   const bytes = await readFile(file).catch((cause: NodeJS.ErrnoException) => {
     throw new RoostError('FILE_UNREADABLE', `cannot read configuration file ${file}: ${cause.code}`, { cause, file })
   })
   if (bytes.length > FILE_BYTES_MAX)
     throw new RoostError('CONFIG_MALFORMED', `${file} is longer than ${FILE_BYTES_MAX} bytes`, { file })
+  return bytes
+}
+
+function textOf(bytes: Uint8Array, file: string): string {
   // The parser does not treat a lone CR as a line break, so a comment would swallow the rest of the file.
-  return decodeText(bytes).replaceAll(/\r(?!\n)/g, '\n')
+  return decodeText(bytes, file, 'CONFIG_MALFORMED').replaceAll(/\r(?!\n)/g, '\n')
 }
 
 /** Parses YAML. `refuse` creates the error for a problem at an offset. */

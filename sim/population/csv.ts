@@ -29,7 +29,7 @@ interface Source {
  * comma, an unterminated quote or a table without rows.
  */
 export function parseCsv(text: string, file: string): CsvTable {
-  const table = text.replace(/^\uFEFF/, '').replace(/^sep=[,;\t](?=\r?\n)/i, '')
+  const table = text.replace(/^sep=[,;\t](?=\r?\n)/i, '')
   if (!table.includes('\n') && table.trimEnd().includes('\r'))
     throw malformed(file, 1, 'the file has CR line endings; convert it with `mac2unix`')
   const separator = detectSeparator(table)
@@ -60,10 +60,7 @@ export function parseCsv(text: string, file: string): CsvTable {
  * lines that start with `#` are comments. Empty rows are dropped.
  */
 export function parseRows(text: string, file: string): CsvRow[] {
-  const table = text
-    .replace(/^\uFEFF/, '')
-    .replaceAll(/\r\n?/g, '\n')
-    .replaceAll(/^(#.*|sep=.)$/gm, '')
+  const table = text.replaceAll(/\r\n?/g, '\n').replaceAll(/^(#.*|sep=.)$/gm, '')
   const lastLine = table.slice(table.trimEnd().lastIndexOf('\n') + 1)
   const separator = ['\t', ';', ','].find((one) => lastLine.includes(one))
   const separated = separator ? table : table.replaceAll(/ +/g, ',').replaceAll(/^,|,$/gm, '')

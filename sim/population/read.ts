@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { decodeText } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 import { machinesPopulation } from './machines.ts'
 import type { Population } from './population.ts'
@@ -19,23 +20,20 @@ export function readPopulation(text: string, seed: number): Population {
   return uniformPopulation(dimensionCount, seed)
 }
 
-/** Reads the text file that a flag names. Throws `USAGE` if it is unreadable or exceeds `INPUT_CHARS_MAX`. */
+/** Reads the text file that a flag names. Throws `USAGE` if it is unreadable or exceeds `INPUT_BYTES_MAX`. */
 export function readInput(flag: string, file: string): string {
   let bytes: Buffer
-  let text: string
   try {
     bytes = readFileSync(file)
-    // Spreadsheets save "Unicode text" as UTF-16 with a byte order mark.
-    text = bytes[0] === 0xff && bytes[1] === 0xfe ? bytes.toString('utf16le', 2) : bytes.toString('utf8')
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException
     const what = code === 'ENOENT' ? 'cannot find file' : `cannot read (${code})`
     throw new RoostError('USAGE', `${flag}: ${what} ${file}`, { cause, file })
   }
   refuseCompressed(flag, file, bytes)
-  if (text.length > INPUT_CHARS_MAX)
-    throw new RoostError('USAGE', `${flag}: ${file} has more than ${INPUT_CHARS_MAX} characters`, { file })
-  return text
+  if (bytes.length > INPUT_BYTES_MAX)
+    throw new RoostError('USAGE', `${flag}: ${file} is larger than ${INPUT_BYTES_MAX} bytes`, { file })
+  return decodeText(bytes, file)
 }
 
 /** Throws `USAGE` if the first bytes of a file are those of gzip, in which archives publish logs and traces. */
@@ -45,4 +43,4 @@ export function refuseCompressed(flag: string, file: string, bytes: Uint8Array):
 }
 
 /** The size limit for an input file, enough for an inventory of a million machines. */
-const INPUT_CHARS_MAX = 268_435_456
+const INPUT_BYTES_MAX = 268_435_456

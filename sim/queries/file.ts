@@ -33,10 +33,7 @@ export function readQueries(
       )
   }
   const queries: SimulatedQuery[] = []
-  for (const [index, line] of text
-    .replace(/^\uFEFF/, '')
-    .split('\n')
-    .entries()) {
+  for (const [index, line] of text.split('\n').entries()) {
     if (line.trim() === '') continue
     if (queries.length === QUERY_COUNT_MAX) throw malformed(file, index + 1, `more than ${QUERY_COUNT_MAX} queries`)
     try {

@@ -93,7 +93,8 @@ interface Line {
 
 function* numbered(lines: Iterable<string>): Generator<Line, undefined> {
   let line = 0
-  for (const text of lines) yield { text: (line++ === 0 ? text.replace(/^\uFEFF/, '') : text).trim(), line }
+  // Trimming also removes a byte order mark.
+  for (const text of lines) yield { text: text.trim(), line: ++line }
 }
 
 function* records(first: IteratorResult<Line, undefined>, rest: Iterator<Line>, file: string): Generator<SwfRecord> {

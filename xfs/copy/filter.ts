@@ -1,5 +1,5 @@
+import { encodeEscaped } from '../../lib/common/index.ts'
 import { RoostError } from '../../overlay/index.ts'
-import { encodeName } from './raw-names.ts'
 
 /** Reports whether a path, relative to the top of a copy, is left alone on both sides. */
 export type Filter = (path: string, isDirectory: boolean) => boolean
@@ -82,5 +82,5 @@ function literal(text: string): string {
 
 /** Returns one character for each byte, because rsync's wildcards match bytes. */
 function bytesOf(text: string): string {
-  return encodeName(text).toString('latin1')
+  return encodeEscaped(text).toString('latin1')
 }

@@ -2,7 +2,7 @@ export type { Change, CopyRules } from './copy-rules.ts'
 export { Failures } from './failures.ts'
 export { compileFilter, type FilterRule } from './filter.ts'
 export { groupRightsOf, limitedBy, staysReadable } from './narrowing.ts'
-export { decodeName, displayName, encodeName, requireUtf8 } from './raw-names.ts'
+export { displayName, requireUtf8 } from './raw-names.ts'
 export {
   inheritAccess,
   initialMode,

@@ -14,7 +14,7 @@ import { parseDocument, type Element } from './xml.ts'
 
 /** Detects XML. JSDL is the only XML job format. */
 export function isXml(text: string): boolean {
-  return /^\uFEFF?\s*</.test(text)
+  return /^\s*</.test(text)
 }
 
 /**
@@ -23,7 +23,7 @@ export function isXml(text: string): boolean {
  */
 export function parseJsdl(text: string, file: string, options: ReadOptions = {}): readonly JobText[] {
   const draft = new Draft({ file, text })
-  const root = parseDocument(text.replace(/^\uFEFF/, ''), file)
+  const root = parseDocument(text, file)
   const description = child(root, 'JobDescription')
   if (root.namespace !== JSDL || root.name !== 'JobDefinition' || !description)
     throw draft.fault(root.origin, `expected a \`JobDefinition\` in the namespace ${JSDL}, with a \`JobDescription\``)

@@ -1,5 +1,4 @@
 import type { Draft, Origin } from '../draft.ts'
-import { readableText } from './script-bytes.ts'
 
 /** A script comment that holds job options. */
 export interface Directive {
@@ -36,6 +35,16 @@ export function directivesIn(text: string): {
   return { above, below }
 }
 
+/** Refuses a directive that is not UTF-8 before its comment. Unlike the commands, its values are stored as text. */
+export function requireUtf8(directives: readonly Pick<Directive, 'text' | 'origin'>[], draft: Draft): void {
+  for (const { text, origin } of directives) {
+    if (text.isWellFormed()) continue
+    const [beforeComment = ''] = /^(?:"[^"]*"|'[^']*'|\S#|[^#])*/.exec(text) ?? []
+    if (!beforeComment.isWellFormed())
+      throw draft.fault(origin, 'this line is not valid UTF-8', { hint: 'save the file as UTF-8' })
+  }
+}
+
 /** Warns about lines that look like directives but have no effect. */
 export function noteInactiveDirectives(text: string, below: readonly Directive[], draft: Draft): void {
   const [first, ...others] = below
@@ -52,7 +61,7 @@ function directiveOf(line: string, number: number): Directive | undefined {
     if (found !== undefined)
       return {
         kind,
-        text: readableText(line.slice(found.length)),
+        text: line.slice(found.length),
         origin: { line: number, column: found.length + 1, name: found.trim() },
       }
   }

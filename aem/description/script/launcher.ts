@@ -1,10 +1,11 @@
+import { encodeEscaped } from '../../../lib/common/index.ts'
 import type { Draft, Origin } from '../draft.ts'
 import type { ReadOptions } from '../job-text.ts'
 import { prepareStreams, quote, redirections, shellWord } from '../shell.ts'
 import type { Batch } from './batch.ts'
 import { isLiteral, type FolderPaths } from './folder-paths.ts'
 import { scriptShellOf } from './module-loads.ts'
-import { encodeScript, printfEscaped } from './script-bytes.ts'
+import { printfEscaped } from './script-bytes.ts'
 
 /** A longer script is sent as an input file, because a signed submission has to fit in one job log entry. */
 const INLINE_BYTES_MAX = 26 * 1024
@@ -52,7 +53,7 @@ export function setLauncher(draft: Draft, launch: ScriptLaunch, origin: Origin, 
   const namesCache = paths !== undefined && paths.splitAtCache(text).length > 1
   const isVerbatim = script.length === 1 && !namesCache && (isAttached || (text.isWellFormed() && !text.includes('\0')))
   const source = isVerbatim ? text : printingCommands(script, namesCache ? paths : undefined)
-  if (isAttached) draft.addInput({ name: ATTACHED_NAME, file: 'the script', bytes: encodeScript(source) }, origin)
+  if (isAttached) draft.addInput({ name: ATTACHED_NAME, file: 'the script', bytes: encodeEscaped(source) }, origin)
   const write = isAttached
     ? `${isVerbatim ? 'cat' : '.'} "$ROOST_SANDBOX/$1"`
     : `${isVerbatim ? 'printf %s' : 'eval'} "$1"`

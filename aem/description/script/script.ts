@@ -7,7 +7,7 @@ import { withOverrides } from '../overrides.ts'
 import { adaptActivation, noteActivation, type ActivatedScript } from './activation.ts'
 import { setBatchJob } from './batch-job.ts'
 import { combine, stageStreams, type Batch } from './batch.ts'
-import { directivesIn, noteInactiveDirectives, type Directive } from './directives.ts'
+import { directivesIn, noteInactiveDirectives, requireUtf8, type Directive } from './directives.ts'
 import { findDialect, linesOf, noteIgnoredDialects, readDialect, type DialectJob } from './dialects/index.ts'
 import { setLauncher } from './launcher.ts'
 import { nextflowsNoRequeue, restartableTask } from './nextflow-task.ts'
@@ -24,16 +24,18 @@ const WHOLE: Origin = { line: 1, column: 1, name: 'script' }
  */
 export function parseScript(source: string, file: string, invocation: ReadOptions = {}): readonly JobText[] {
   const { above } = directivesIn(source)
+  const draft = new Draft({ file, text: source })
+  requireUtf8(above, draft)
   const [late] = linesOf(source, { name: '#ROOST', prefix: /^#ROOST(?=\s+[\w-]+:)/ }).below
-  if (late) throw new Draft({ file, text: source }).fault(late.origin, 'move this line above the first command')
+  if (late) throw draft.fault(late.origin, 'move this line above the first command')
   const own = above.filter(({ kind }) => kind === 'ROOST')
   const native = own.length > 0 ? parseDirectives(own, { file, text: source }, invocation) : undefined
   const script = { source, file, invocation, native }
   const batch = String(native?.fields['batch'] ?? '')
-  if (!['', 'true', 'false'].includes(batch))
-    throw new Draft({ file, text: source }).fault(originOf(script, ['batch']), 'expected true or false')
+  if (!['', 'true', 'false'].includes(batch)) throw draft.fault(originOf(script, ['batch']), 'expected true or false')
   if (batch === 'false') return [parsePlainJob(script)]
   const dialectJobs = above.some(({ kind }) => kind === 'SBATCH') ? [] : findDialect(source)
+  for (const { lines } of dialectJobs) requireUtf8(lines, draft)
   if (dialectJobs.length > 0) return dialectJobs.map((job) => parseBatchJob(script, job))
   return [batch === 'true' || isSlurm(script) ? parseBatchJob(script) : parsePlainJob(script)]
 }

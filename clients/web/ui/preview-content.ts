@@ -1,3 +1,5 @@
+import { encodingOf } from '../../../lib/terminal/encoding.ts'
+
 export const TEXT_BYTES_MAX = 128 * 1024
 export const IMAGE_BYTES_MAX = 8 * 1024 * 1024
 
@@ -28,8 +30,8 @@ export async function readPreview(open: (bytesMax: number) => Promise<Response>)
     if (whole.length > IMAGE_BYTES_MAX) return { kind: 'none', reason: 'This image is too large for a preview.' }
     return { kind: 'image', url: `data:${type};base64,${btoa(binaryString(whole))}` }
   }
-  const encoding = magic.startsWith('\xff\xfe') ? 'utf-16le' : magic.startsWith('\xfe\xff') ? 'utf-16be' : 'utf-8'
-  const text = new TextDecoder(encoding).decode(start.subarray(0, TEXT_BYTES_MAX), { stream: isCut })
+  // A preview shows what it can of any file, such as a log with a few invalid bytes.
+  const text = new TextDecoder(encodingOf(start)).decode(start.subarray(0, TEXT_BYTES_MAX), { stream: isCut })
   return text.includes('\0') ? { kind: 'none', reason: 'Binary files have no preview.' } : { kind: 'text', text, isCut }
 }
 

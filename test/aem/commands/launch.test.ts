@@ -200,13 +200,13 @@ describe('files of items', () => {
     'id, text\n007, "é€, a\nb"',
     ',id,text\n0,007,"é€, a\nb"',
     Buffer.from('\uFEFFid\ttext\r\n007\t"é€, a\nb"', 'utf16le'),
-    Buffer.from('id;text\n007;"\xE9\x80, a\nb"', 'latin1'),
   ])('give the same row in dialect %#', async (content) => {
     expect(await read(content)).toMatchObject({ columns: ['id', 'text'], items: [JSON.stringify(['007', 'é€, a\nb'])] })
   })
 
   test.each([
     ['PK\x03\x04', 'is a workbook'],
+    [Buffer.from('id;text\n007;\xE9', 'latin1'), 'f:2: this line is not valid UTF-8'],
     ['a,a\n1,2', 'f:1: two columns are named "a"'],
     ['1,2\n3,4', 'f:1: expected column names'],
     ['a,b\n"1\n",2\n3', 'f:4: expected 2 cells'],

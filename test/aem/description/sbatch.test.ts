@@ -220,3 +220,11 @@ test('notes what a script probably will not find on the node', () => {
     'job.sh:6:1 sbatch',
   ])
 })
+
+test('a directive must be UTF-8, except in its comment', () => {
+  const latin = (text: string): string => decodeScript(Buffer.from(text, 'latin1'))
+  expect(read(latin("-J fit # durée de l'essai")).description.name).toBe('fit')
+  for (const options of ['-J café', '-J "a #é"'])
+    expect(() => read(latin(options))).toThrow(/job\.sh:2:.*not valid UTF-8/)
+  expect(() => parseJobText(latin('#!/bin/sh\n#PBS -N café\ndate'), 'a.pbs')).toThrow(/a\.pbs:2:.*not valid UTF-8/)
+})

@@ -101,3 +101,11 @@ test("accepts the manual's settings of built-in plugins", async () => {
   expect(examples.length).toBeGreaterThan(3)
   for (const text of examples) await load({ 'config.yaml': text })
 })
+
+test('refuses a file in Latin-1, but still finds the daemon unless the line of its directory is invalid', async () => {
+  const latin = (text: string) => ({ 'config.yaml': Buffer.from(text, 'latin1') })
+  const files = latin('data: /srv/roost\n# café\n')
+  await expect(load(files)).rejects.toThrow('config.yaml:2: this line is not valid UTF-8')
+  expect((await load(files, { salvages: true })).dataDir).toBe('/srv/roost')
+  await expect(load(latin('data: /srv/café\n'), { salvages: true })).rejects.toThrow('not valid UTF-8')
+})

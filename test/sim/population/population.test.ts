@@ -83,7 +83,7 @@ describe('machines from a table', () => {
 
 describe('parseCsv', () => {
   test('reads quoted separators, quotes and line breaks, and tracks line numbers', () => {
-    const table = parseCsv('\uFEFFa,b\r\n"x, ""y""\nz",1\r\n\r\n2,"3"', 't.csv')
+    const table = parseCsv('a,b\r\n"x, ""y""\nz",1\r\n\r\n2,"3"', 't.csv')
     expect(table).toEqual({
       header: ['a', 'b'],
       headerLine: 1,

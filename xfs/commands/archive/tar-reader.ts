@@ -1,6 +1,6 @@
+import { decodeEscaped } from '../../../lib/common/index.ts'
 import { ByteReader } from '../../../lib/common/streams/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { decodeName } from '../../copy/index.ts'
 import { BLOCK_BYTES, checksumOf, FIELD, paddingOf, POSIX_MAGIC, type DataRange, type TarHeader } from './tar-format.ts'
 
 /** The limit on the extended headers of one entry, and on the map of one sparse file. */
@@ -170,7 +170,7 @@ function* recordsOf(body: Buffer): Generator<readonly [string, Buffer]> {
     const [space, equals] = [rest.indexOf(' '), rest.indexOf('=')]
     const length = sizeOf(rest.toString('latin1', 0, space))
     if (equals < space || length <= equals || rest[length - 1] !== 0x0a) throw new Error('a pax record is malformed')
-    yield [decodeName(rest.subarray(space + 1, equals)), rest.subarray(equals + 1, length - 1)]
+    yield [decodeEscaped(rest.subarray(space + 1, equals)), rest.subarray(equals + 1, length - 1)]
     rest = rest.subarray(length)
   }
 }
@@ -181,7 +181,7 @@ export function isTarHeader(block: Buffer): boolean {
 
 function textOf(field: Buffer): string {
   const end = field.indexOf(0)
-  return decodeName(end < 0 ? field : field.subarray(0, end))
+  return decodeEscaped(end < 0 ? field : field.subarray(0, end))
 }
 
 /** Parses a field in octal or in GNU's base 256. Returns -1 for any negative number, and `NaN` for an invalid one. */

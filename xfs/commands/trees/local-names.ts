@@ -1,6 +1,7 @@
+import { decodeEscaped, encodeEscaped } from '../../../lib/common/index.ts'
+
 import { opendirSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
-import { decodeName, encodeName } from '../../copy/index.ts'
 
 /** The number of names that are sorted at once. A larger directory is read once for each such page. */
 const PAGE_COUNT_MAX = 100_000
@@ -9,10 +10,10 @@ const SLICE_COUNT = 10_000
 
 /** Calls `visit` with each name in a local directory, in no particular order. */
 export async function scanNames(directory: string, visit: (name: string) => void): Promise<void> {
-  const listing = opendirSync(encodeName(directory), { encoding: 'buffer' as BufferEncoding, bufferSize: 256 })
+  const listing = opendirSync(encodeEscaped(directory), { encoding: 'buffer' as BufferEncoding, bufferSize: 256 })
   try {
     for (let count = 1, entry = listing.readSync(); entry; entry = listing.readSync(), count++) {
-      visit(decodeName(entry.name as unknown as Buffer))
+      visit(decodeEscaped(entry.name as unknown as Buffer))
       if (count % SLICE_COUNT === 0) await setImmediate()
     }
   } finally {

@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto'
 import * as fs from 'node:fs'
 import { basename } from 'node:path'
+import { decodeEscaped, encodeEscaped } from '../../../lib/common/index.ts'
 import { diskFault } from '../../../overlay/index.ts'
-import { decodeName, displayName, encodeName, type Tree, type TreeEntry } from '../../copy/index.ts'
+import { displayName, type Tree, type TreeEntry } from '../../copy/index.ts'
 import { below } from '../../protocol/index.ts'
 import type { FileMetadata } from '../../service/index.ts'
 import { readError, writeError } from '../local-file.ts'
@@ -81,7 +82,7 @@ export class LocalTree implements Tree {
   }
 
   async remove({ path, type }: Pick<TreeEntry, 'path' | 'type'>): Promise<void> {
-    change(path, () => (type === 'directory' ? fs.rmdirSync : fs.unlinkSync)(encodeName(path)))
+    change(path, () => (type === 'directory' ? fs.rmdirSync : fs.unlinkSync)(encodeEscaped(path)))
   }
 
   async setMetadata(
@@ -90,8 +91,8 @@ export class LocalTree implements Tree {
   ): Promise<void> {
     const setTimes = type === 'link' ? fs.lutimesSync : fs.utimesSync
     change(path, () => {
-      if (modifiedMs !== undefined) setTimes(encodeName(path), new Date(), secondsOf(modifiedMs))
-      if (mode !== undefined && type !== 'link') fs.chmodSync(encodeName(path), mode)
+      if (modifiedMs !== undefined) setTimes(encodeEscaped(path), new Date(), secondsOf(modifiedMs))
+      if (mode !== undefined && type !== 'link') fs.chmodSync(encodeEscaped(path), mode)
     })
   }
 
@@ -128,7 +129,7 @@ export function secondsOf(atMs: number): number {
 }
 
 function entryAt(path: string, name: string, isLink: boolean): TreeEntry {
-  const raw = path.isWellFormed() ? path : encodeName(path)
+  const raw = path.isWellFormed() ? path : encodeEscaped(path)
   const stat = isLink ? fs.lstatSync : fs.statSync
   const stats = stat(raw)
   const type = stats.isFile() ? 'file' : stats.isDirectory() ? 'directory' : stats.isSymbolicLink() ? 'link' : 'special'
@@ -142,7 +143,7 @@ function entryAt(path: string, name: string, isLink: boolean): TreeEntry {
     linksCount: stats.nlink,
     sizeBytes: stats.size,
     modifiedMs: Math.max(0, Math.floor(stats.mtimeMs + ROUNDING_MS)),
-    target: type === 'link' ? decodeName(fs.readlinkSync(raw, 'buffer')) : undefined,
+    target: type === 'link' ? decodeEscaped(fs.readlinkSync(raw, 'buffer')) : undefined,
   }
 }
 

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import ignore, { type Ignore } from 'ignore'
+import { decodeText, encodingOf } from '../../../../lib/terminal/index.ts'
 import { decodePath, diskPath } from '../index.ts'
 import { Repository } from './repository.ts'
 
@@ -157,8 +158,11 @@ function matcherOf(git: GitRules | undefined, roost: readonly string[]): Ignore 
 function readPatterns(file: string, prefix: string): string[] {
   if (!existsSync(diskPath(file)) || !statSync(diskPath(file)).isFile()) return []
   const bytes = readFileSync(diskPath(file))
-  const utf16 = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)]
-  const text = utf16 ? new TextDecoder(utf16).decode(bytes) : decodePath(bytes).replace(/^\uFEFF/, '')
+  // Git compares patterns with names byte for byte, so they need not be valid UTF-8.
+  const text =
+    encodingOf(bytes) === 'utf-8'
+      ? decodePath(bytes).replace(/^\uFEFF/, '')
+      : decodeText(bytes, file, 'FILE_UNREADABLE')
   const lines = text.split(/\r\n?|\n/)
   const patterns = lines.filter((line) => !/^(#|!?\/?\s*$)/.test(line))
   if (prefix === '') return patterns

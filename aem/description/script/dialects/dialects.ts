@@ -3,7 +3,6 @@ import type { Draft } from '../../draft.ts'
 import type { ReadOptions } from '../../job-text.ts'
 import { exports } from '../batch.ts'
 import { readSbatch, type SlurmScript } from '../sbatch/index.ts'
-import { readableText } from '../script-bytes.ts'
 import { GRID_ENGINE } from './grid-engine.ts'
 import { LOAD_LEVELER } from './load-leveler.ts'
 import { LSF } from './lsf.ts'
@@ -81,7 +80,7 @@ export function linesOf(
       const origin = { line: index + 1, column: start + 1, name }
       let rest = line.slice(start)
       while (rest.endsWith('\\')) rest = rest.slice(0, -1) + (lines[++index] ?? '').replace(/^#(PBS|BSUB|\$|\s*@)?/, '')
-      section.push({ text: readableText(rest), origin })
+      section.push({ text: rest, origin })
     } else if (!/^\s*(#|$)/.test(line)) {
       section = found.below
       terminator = terminatorOf(line)

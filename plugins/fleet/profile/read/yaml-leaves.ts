@@ -75,7 +75,7 @@ export function readLeaves(saved: string): Leaf[][] {
     const { value, source = '', tag } = node
     if (node.type === 'PLAIN' && GLUED_KEY.test(source)) throw errorAt(node, GLUED_KEY_PROBLEM)
     if (tag === '!') throw errorAt(node, TAG_PROBLEM)
-    if (/[\0\ufffd]/.test(source)) throw errorAt(node, 'this text is not valid UTF-8; save the file as UTF-8')
+    if (source.includes('\0')) throw errorAt(node, 'this text has a NUL character; remove it')
     // A number that would be written back differently, such as 1.10 or 0644, stays text.
     return typeof value === 'number' && String(value) !== source ? source : (value as Json)
   }

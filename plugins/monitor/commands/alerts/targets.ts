@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import type { CommandContext } from '../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
-import { oneLine } from '../../../../lib/terminal/index.ts'
+import { decodeText, oneLine } from '../../../../lib/terminal/index.ts'
 import type { DeliveryReport } from '../../alerts/index.ts'
 import { TEST_ACTION, type Change, type Target } from '../../alerts/protocol/index.ts'
 import { NOTIFY_HINT } from './listings.ts'
@@ -64,5 +64,5 @@ async function readUrl(file: string): Promise<string> {
   const bytes = await readFile(file).catch((cause: NodeJS.ErrnoException) => {
     throw new RoostError('FILE_UNREADABLE', `--webhook: cannot read ${file} (${cause.code})`, { cause })
   })
-  return new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8').decode(bytes).trim()
+  return decodeText(bytes, file, 'FILE_UNREADABLE').trim()
 }

@@ -126,8 +126,8 @@ test('reads a git checkout, and takes layers and conditions from its folders', a
 
 test('refuses an empty directory, a single file, a broken link and text in another encoding', async () => {
   await expect(readDirectory(directoryOf({}))).rejects.toThrow('no .yaml')
-  const root = directoryOf({ 'a.yaml': Buffer.from('# é\nvalues:\n  a: é', 'latin1') })
-  await expect(readDirectory(root)).rejects.toThrow('a.yaml:3: this text is not valid UTF-8')
+  const root = directoryOf({ 'a.yaml': Buffer.from('# e\nvalues:\n  a: é', 'latin1') })
+  await expect(readDirectory(root)).rejects.toThrow('a.yaml:3: this line is not valid UTF-8')
   await expect(readDirectory(join(root, 'a.yaml'))).rejects.toThrow('not a directory')
   symlinkSync('gone', join(root, 'roles'))
   await expect(readDirectory(root)).rejects.toThrow('roles: it does not exist')

@@ -16,9 +16,8 @@ import {
   unlink,
 } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { nonZeroRuns } from '../../../../lib/common/index.ts'
+import { decodeEscaped, encodeEscaped, nonZeroRuns } from '../../../../lib/common/index.ts'
 import { diskFault, RoostError, type ErrorCode } from '../../../../overlay/index.ts'
-import { decodeName, encodeName } from '../../../copy/index.ts'
 import { below } from '../../../protocol/index.ts'
 import type { OpenedFile, Site, SiteEntry, SiteMetadata, WriteOptions } from './site.ts'
 
@@ -36,10 +35,10 @@ export class DiskSite implements Site {
   }
 
   async *list(path: string): AsyncGenerator<SiteEntry & { readonly name: string }, void, void> {
-    for (const raw of await readdir(encodeName(path), 'buffer').catch(failed(path))) {
-      const name = decodeName(raw)
+    for (const raw of await readdir(encodeEscaped(path), 'buffer').catch(failed(path))) {
+      const name = decodeEscaped(raw)
       const inner = below(path, name)
-      const found = await lstat(encodeName(inner)).catch(unless('ENOENT', inner))
+      const found = await lstat(encodeEscaped(inner)).catch(unless('ENOENT', inner))
       if (found) yield { name, ...toSiteEntry(found) }
     }
   }
@@ -72,7 +71,7 @@ export class DiskSite implements Site {
   }
 
   async readLink(path: string): Promise<string> {
-    return decodeName(await readlink(path, 'buffer').catch(failed(path)))
+    return decodeEscaped(await readlink(path, 'buffer').catch(failed(path)))
   }
 
   async rename(from: string, to: string): Promise<void> {
@@ -97,7 +96,7 @@ export class DiskSite implements Site {
   }
 
   async remove(path: string, type: SiteEntry['type']): Promise<void> {
-    await (type === 'directory' ? rmdir : unlink)(encodeName(path)).catch(failed(path))
+    await (type === 'directory' ? rmdir : unlink)(encodeEscaped(path)).catch(failed(path))
   }
 
   async discard(temporaryPath: string): Promise<void> {

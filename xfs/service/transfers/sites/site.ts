@@ -48,7 +48,7 @@ export interface Site {
   readonly concurrency: number
   /** Returns undefined if the path does not exist. With `isLink`, does not follow a final symbolic link. */
   lookup(path: string, options?: { readonly isLink: boolean }): Promise<SiteEntry | undefined>
-  /** Lists a directory without following links. Names are decoded with `decodeName`, as are link targets. */
+  /** Lists a directory without following links. Names are decoded with `decodeEscaped`, as are link targets. */
   list(path: string): AsyncIterable<SiteEntry & { readonly name: string }>
   open(path: string, signal: AbortSignal): Promise<OpenedFile>
   /** Creates or replaces a file atomically. */

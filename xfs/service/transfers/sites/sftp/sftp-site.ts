@@ -1,5 +1,6 @@
+import { decodeEscaped } from '../../../../../lib/common/index.ts'
 import { RoostError } from '../../../../../overlay/index.ts'
-import { decodeName, requireUtf8 } from '../../../../copy/index.ts'
+import { requireUtf8 } from '../../../../copy/index.ts'
 import type { OpenedFile, Site, SiteEntry, SiteMetadata, WriteOptions } from '../site.ts'
 import { STATUS, type Attributes } from './packets.ts'
 import { Sftp, SftpStatusError } from './sftp.ts'
@@ -27,7 +28,7 @@ export class SftpSite implements Site {
 
   async *list(path: string): AsyncGenerator<SiteEntry & { readonly name: string }, void, void> {
     for await (const { name, ...attributes } of this.#stream(path, (sftp, remotePath) => sftp.list(remotePath)))
-      yield { name: decodeName(name), ...toSiteEntry(attributes) }
+      yield { name: decodeEscaped(name), ...toSiteEntry(attributes) }
   }
 
   async open(path: string): Promise<OpenedFile> {

@@ -1,5 +1,5 @@
+import { decodeEscaped } from '../../../../../lib/common/index.ts'
 import { RoostError } from '../../../../../overlay/index.ts'
-import { decodeName } from '../../../../copy/index.ts'
 import {
   Fields,
   PACKET,
@@ -170,7 +170,7 @@ export class Sftp {
   async readLink(path: string): Promise<string> {
     const { fields } = await this.#request(PACKET.readlink, [text(path)])
     fields.uint32()
-    return decodeName(fields.bytes())
+    return decodeEscaped(fields.bytes())
   }
 
   /** Creates a symbolic link. OpenSSH and later servers take the arguments in the opposite order to the draft. */
