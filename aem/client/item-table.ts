@@ -1,4 +1,4 @@
-import { csvRows, type CsvDialect, type CsvRow } from '../../lib/terminal/index.ts'
+import { readCsvRows, type CsvDialect, type CsvRow } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { COLUMN_CHARS_MAX, COLUMNS_COUNT_MAX, ELEMENTS_COUNT_MAX } from '../protocol/index.ts'
 
@@ -56,13 +56,13 @@ export function parseTable(source: string, label: string, notes: string[]): Tabl
 /** Reads the rows that are not blank. Stops early if there are too many, because they would fill the heap. */
 function filledRows(text: string, dialect: CsvDialect, label: string): CsvRow[] {
   const rows: CsvRow[] = []
-  for (const row of csvRows(text, dialect)) {
+  readCsvRows(text, dialect, (row) => {
     if (filledCount(row) > 0) rows.push(row)
     if (rows.length > ROWS_COUNT_MAX)
       throw new RoostError('USAGE', `${label} has more than ${ELEMENTS_COUNT_MAX} rows`, {
         hint: 'split it over several jobs',
       })
-  }
+  })
   return rows
 }
 
@@ -94,12 +94,12 @@ function detectDialect(text: string, separators: readonly string[], fault: CsvDi
 function sampleOf(text: string, dialect: CsvDialect): CsvRow[] {
   const rows: CsvRow[] = []
   try {
-    for (const row of csvRows(text, dialect)) {
+    readCsvRows(text, dialect, (row) => {
       if (filledCount(row) > 0) rows.push(row)
-      if (rows.length === SAMPLE_COUNT) break
-    }
+      if (rows.length === SAMPLE_COUNT) throw new RangeError('the sample is complete')
+    })
   } catch {
-    // The separator is wrong, or the error recurs when the whole table is read.
+    // The sample is complete, the separator is wrong, or the error recurs when the whole table is read.
   }
   return rows
 }

@@ -1,3 +1,6 @@
+import { createRequire } from 'node:module'
+import type * as CsvParse from 'csv-parse/sync'
+
 /** A CSV row and the line on which it starts, counting from 1. */
 export interface CsvRow {
   readonly line: number
@@ -13,54 +16,45 @@ export interface CsvDialect {
   readonly fault: (line: number, problem: string) => Error
 }
 
-/** Splits CSV (RFC 4180) with CRLF or LF line endings into rows. Skips empty lines. */
-export function* csvRows(text: string, dialect: CsvDialect): Generator<CsvRow, undefined, void> {
-  let line = 1
-  let place = 0
-  while (place < text.length) {
-    const start = line
-    const cells: string[] = []
-    let ends = false
-    while (!ends) {
-      const cell = readCell(text, place, dialect, line)
-      cells.push(cell.text)
-      line += cell.lineCount
-      place = cell.end
-      ends = text[place] !== dialect.separator
-      place++
-      if (ends && text[place - 1] === '\r') place++
-    }
-    line++
-    if (cells.length > 1 || cells[0] !== '') yield { line: start, cells }
-  }
+const AFTER_QUOTE = 'unexpected text after a closing quote'
+const PROBLEMS: Partial<Record<CsvParse.CsvErrorCode, string>> = {
+  CSV_QUOTE_NOT_CLOSED: 'unterminated quote',
+  INVALID_OPENING_QUOTE: 'unexpected quote in an unquoted cell',
+  CSV_INVALID_CLOSING_QUOTE: AFTER_QUOTE,
+  CSV_NON_TRIMABLE_CHAR_AFTER_CLOSING_QUOTE: AFTER_QUOTE,
 }
 
-/** Reads the cell at `start`. `end` is the position of the separator after it. */
-function readCell(
-  text: string,
-  start: number,
-  { separator, isPadded, allowsBareQuotes, fault }: CsvDialect,
-  line: number,
-): { readonly text: string; readonly end: number; readonly lineCount: number } {
-  let end = start
-  if (isPadded) while (text[end] === ' ') end++
-  if (text[end] !== '"') {
-    while (end < text.length && text[end] !== separator && text[end] !== '\n' && !text.startsWith('\r\n', end)) end++
-    const cell = text.slice(start, end)
-    if (!allowsBareQuotes && cell.includes('"')) throw fault(line, 'unexpected quote in an unquoted cell')
-    return { text: isPadded ? cell.trim() : cell, end, lineCount: 0 }
+/** Passes each row of CSV (RFC 4180) with CRLF or LF line endings to `visit`, which may throw. Skips empty lines. */
+export function readCsvRows(text: string, dialect: CsvDialect, visit: (row: CsvRow) => void): void {
+  // Few commands read tables, so the others do not load the parser.
+  const { parse, CsvError } = createRequire(import.meta.url)('csv-parse/sync') as typeof CsvParse
+  let linesCount = 0
+  const take = (record: string[], { raw = '', empty_lines: emptyCount }: CsvParse.InfoRecord): undefined => {
+    const line = linesCount + emptyCount + 1
+    const isQuoted = (cell: string): boolean => raw.includes(`"${cell.replaceAll('"', '""')}"`)
+    const cells = record.map((cell) => {
+      if (!cell.startsWith('"') || isQuoted(cell)) return cell
+      // `relax_quotes` keeps the quotes of a cell that goes on after them, and so would hide a missing quote.
+      const [, inner] = /^"(.*)" +$/s.exec(cell) ?? []
+      if (inner === undefined || !isQuoted(inner)) throw dialect.fault(line, AFTER_QUOTE)
+      return inner
+    })
+    if (cells.length > 1 || cells[0] !== '') visit({ line, cells })
+    linesCount += cells.join('').split('\n').length
   }
-  let cell = ''
-  for (end++; ; end++) {
-    const quote = text.indexOf('"', end)
-    if (quote < 0) throw fault(line, 'unterminated quote')
-    cell += text.slice(end, quote)
-    end = quote + 1
-    if (text[end] !== '"') break
-    cell += '"'
+  try {
+    parse(text, {
+      delimiter: dialect.separator,
+      record_delimiter: ['\r\n', '\n'],
+      trim: dialect.isPadded,
+      relax_quotes: dialect.allowsBareQuotes ?? false,
+      relax_column_count: true,
+      skip_empty_lines: true,
+      raw: true,
+      on_record: (row, info) => take((row as unknown as { record: string[] }).record, info),
+    })
+  } catch (thrown) {
+    if (!(thrown instanceof CsvError)) throw thrown
+    throw dialect.fault(linesCount + Number(thrown['empty_lines']) + 1, PROBLEMS[thrown.code] ?? thrown.message)
   }
-  while (text[end] === ' ') end++
-  if (end < text.length && !`${separator}\r\n`.includes(text[end]!))
-    throw fault(line, 'unexpected text after a closing quote')
-  return { text: cell, end, lineCount: cell.split('\n').length - 1 }
 }

@@ -1,6 +1,6 @@
 export { browserCommands, openBrowser, redirectPage } from './browser.ts'
 export { csvField, csvRecord } from './csv.ts'
-export { csvRows, type CsvDialect, type CsvRow } from './csv-rows.ts'
+export { readCsvRows, type CsvDialect, type CsvRow } from './csv-rows.ts'
 export { chooseFormat, outputAs, withFlagAlias, type FormatFlags } from './flags.ts'
 export { agoText, clockText, durationText, inLocalTime, sizeText, timeText } from './format.ts'
 export {

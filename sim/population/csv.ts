@@ -1,4 +1,4 @@
-import { csvRows, type CsvRow } from '../../lib/terminal/index.ts'
+import { readCsvRows, type CsvRow } from '../../lib/terminal/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
 
 export type { CsvRow }
@@ -125,11 +125,11 @@ export function malformed(file: string, line: number, what: string): RoostError 
 function splitRecords(text: string, { file, separator }: Source): CsvRow[] {
   const records: CsvRow[] = []
   const fault = (line: number, problem: string): RoostError => malformed(file, line, problem)
-  for (const row of csvRows(text, { separator, isPadded: true, fault })) {
+  readCsvRows(text, { separator, isPadded: true, fault }, (row) => {
     if (row.cells.some((cell) => cell.length > CELL_CHARS_MAX))
       throw fault(row.line, `a cell has more than ${CELL_CHARS_MAX} characters`)
     if (records.length > ROW_COUNT_MAX) throw fault(row.line, `more than ${ROW_COUNT_MAX} rows`)
     records.push(row)
-  }
+  })
   return records
 }

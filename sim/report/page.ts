@@ -1,4 +1,3 @@
-import { escapeHtml } from './minimal-dom.ts'
 import { ASSUMPTIONS_TITLE, LEAD_COUNT, type Outline, plotCsv, type PlotData, type Table } from './outline.ts'
 import { svgOf } from './plot.ts'
 import { capitalised } from './quantity.ts'
@@ -107,6 +106,11 @@ function tablePartOf({ title, columns, rows }: Table): string {
   )
   const table = `<table><caption>${escapeHtml(title)}</caption>${head}<tbody>${lines.join('')}</tbody></table>`
   return columns ? `<div class="wide" tabindex="0">${table}</div>` : table
+}
+
+/** Escapes text for HTML content and quoted attributes. */
+function escapeHtml(text: string): string {
+  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;')
 }
 
 const CSS = `

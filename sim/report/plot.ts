@@ -1,5 +1,5 @@
 import * as Plot from '@observablehq/plot'
-import { MinimalDocument } from './minimal-dom.ts'
+import { DOMParser } from 'linkedom'
 import type { PlotData, PlotPoint } from './outline.ts'
 import { quantityText, scaleFor, titleOf } from './quantity.ts'
 import { extentOf } from './text.ts'
@@ -36,7 +36,9 @@ export function svgOf(plot: PlotData): string {
   }))
   const label = titleOf([words, name])
   const svg = Plot.plot({
-    document: new MinimalDocument() as unknown as NonNullable<Plot.PlotOptions['document']>,
+    document: new DOMParser().parseFromString('<svg/>', 'image/svg+xml') as unknown as NonNullable<
+      Plot.PlotOptions['document']
+    >,
     width: WIDTH_PX,
     marginBottom: AXIS_PX,
     style: { background: 'none', fontSize: '12px' },

@@ -1,13 +1,15 @@
-/** Shows the lines from the first difference to the last. */
+import { diffLines } from 'diff'
+
+/** Beyond this many changed lines, both texts are shown whole. The search takes time quadratic in this number. */
+const EDITS_COUNT_MAX = 2_000
+
+/** Shows the lines that were removed and added. */
 export function lineDiff(before: string, after: string): string[] {
-  const [old, next] = [linesOf(before), linesOf(after)]
-  for (let end = 0; end < 2; end++) {
-    while (old.length > 0 && old.at(-1) === next.at(-1)) for (const lines of [old, next]) lines.pop()
-    for (const lines of [old, next]) lines.reverse()
-  }
-  return [...old.map((line) => `      - ${line.trimEnd()}`), ...next.map((line) => `      + ${line.trimEnd()}`)]
+  const changes = diffLines(before, after, { maxEditLength: EDITS_COUNT_MAX })
+  if (!changes) return [...marked('-', before), ...marked('+', after)]
+  return changes.flatMap(({ added, removed, value }) => (added || removed ? marked(added ? '+' : '-', value) : []))
 }
 
-function linesOf(text: string): string[] {
-  return text.split(/(?<=\n)/).filter(Boolean)
+function marked(sign: string, text: string): string[] {
+  return (text.match(/[^\n]*\n|[^\n]+/g) ?? []).map((line) => `      ${sign} ${line.trimEnd()}`)
 }

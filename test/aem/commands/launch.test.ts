@@ -212,6 +212,7 @@ describe('files of items', () => {
     ['a,b\n"1\n",2\n3', 'f:4: expected 2 cells'],
     ['rate\n0,5', 'f:2: found 2 cells'],
     ['a,b\n1,"2', 'f:2: unterminated quote'],
+    ['a,b\n1,"x\n2,"y"', 'f:2: unexpected text after a closing quote'],
     ['a,b\n', 'only a header'],
   ])('are refused as %j', async (content, message) => {
     await expect(read(content)).rejects.toThrow(message)
@@ -226,6 +227,10 @@ describe('files of items', () => {
       items: ['["x ","0,5"]'],
       notes: [expect.stringContaining('"x "'), expect.stringContaining('"0,5"')],
     })
+  })
+
+  test('keep quotes inside cells, and drop spaces after a closing quote', async () => {
+    expect((await read('a,b,c\n3.5" disk,"""x"" y","z" ')).items).toEqual([JSON.stringify(['3.5" disk', '"x" y', 'z'])])
   })
 
   test('can be commands with comments and continued lines', async () => {

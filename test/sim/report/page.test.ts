@@ -19,10 +19,10 @@ test('the report is self-contained and shows the settings, replay command, metri
   }
   for (const part of ['Queries', 'Failure detection', 'Peer sampling'])
     expect(page).toContain(`<caption>${part}</caption>`)
-  const plots = page.match(/<svg class="plot[^]*?<\/svg>/g)!
+  const plots = page.match(/<svg [^>]*class="plot[^]*?<\/svg>/g)!
   expect(plots.length).toBeGreaterThan(5)
   for (const plot of plots) {
-    expect(plot, 'a line').toMatch(/<path stroke="#[0-9a-f]{6}" d="M[^"]*[LZ]/)
+    expect(plot, 'a line').toMatch(/<path d="M[^"]*[LZ][^"]*" stroke="#[0-9a-f]{6}"/)
     expect(plot, 'its axis').toContain('Time (cycles of 5 s)')
     expect(plot).not.toContain('NaN')
     expect(plot, 'plain numbers on the axes').not.toMatch(/\dm<\/text>/)
