@@ -2,7 +2,7 @@ import { mkdir } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HttpResponse } from '../../../lib/http/index.ts'
 import type { BorrowedVolume, GridFiles } from '../../../overlay/contract/index.ts'
-import { asRoostError, Backoff, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, Backoff, RoostError, withRetries } from '../../../overlay/index.ts'
 import { isTransient, volumePathOf, type RemoteFile, type UnitOrder } from '../../protocol/index.ts'
 import { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
 
@@ -39,7 +39,7 @@ type Tree = Pick<BorrowedVolume, 'below' | 'open'>
 
 /** Fetches the file or directory at `path`. Throws `UNIT_FAILED` unless all of it arrives. */
 export async function fetchTree(volume: Tree, path: string, { remote, preparePath, signal }: Wanted): Promise<void> {
-  const found = await withRetries(remote.url, () => allBelow(volume, path), signal)
+  const found = await listPatiently(remote.url, () => allBelow(volume, path), signal)
   const isFile = found.length === 1 && found[0]!.name === ''
   if (!isFile && remote.sha256 !== undefined) throw failed(remote.url, 'a SHA-256 was given, but it is a directory')
   if (!isFile) await mkdir(await preparePath(remote.name), { recursive: true, mode: 0o700 })
@@ -109,17 +109,19 @@ async function allBelow(volume: Tree, root: string): Promise<Listed[]> {
 }
 
 /** Retries a volume request while its replicas are temporarily unavailable. */
-async function withRetries<Result>(label: string, ask: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+async function listPatiently<Result>(label: string, list: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
   const backoff = new Backoff({ real: Math.random }, DOWNLOAD_OPTIONS.backoff)
-  for (let triesCount = 1; !signal.aborted; triesCount++)
-    try {
-      return await ask()
-    } catch (thrown) {
-      if (!isTransient(thrown) || triesCount === DOWNLOAD_OPTIONS.attemptsCountMax)
-        throw failed(label, asRoostError(thrown).message, thrown)
-      await sleep(backoff.next(), undefined, { signal }).catch(() => {})
-    }
-  throw new RoostError('CANCELLED', 'cancelled while listing input files')
+  try {
+    signal.throwIfAborted()
+    return await withRetries(list, {
+      attemptsCountMax: DOWNLOAD_OPTIONS.attemptsCountMax,
+      isRetryable: isTransient,
+      wait: () => sleep(backoff.next(), undefined, { signal }),
+    })
+  } catch (thrown) {
+    if (signal.aborted) throw new RoostError('CANCELLED', 'cancelled while listing input files')
+    throw failed(label, asRoostError(thrown).message, thrown)
+  }
 }
 
 /** Presents a volume file as an HTTP source, so that an interrupted read can resume. */

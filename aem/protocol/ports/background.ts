@@ -1,4 +1,4 @@
-import { asRoostError } from '../../../overlay/index.ts'
+import { asRoostError, withRetries } from '../../../overlay/index.ts'
 import { STORE_RETRY_MS } from '../base/index.ts'
 import type { JobContext } from './ports.ts'
 
@@ -23,20 +23,15 @@ export function inBackground(context: JobContext, about: string, work: Promise<u
  * Retries a log write until it succeeds or the daemon stops, because nothing can proceed without it. Each failure, such
  * as a full disk, is reported to `onError`.
  */
-export async function retryForever<Result>(
-  context: JobContext,
-  about: string,
-  work: () => Promise<Result>,
-): Promise<Result> {
-  for (;;) {
-    try {
-      return await work()
-    } catch (thrown) {
-      if (isStopping(thrown)) throw thrown
+export function retryForever<Result>(context: JobContext, about: string, work: () => Promise<Result>): Promise<Result> {
+  return withRetries(work, {
+    attemptsCountMax: Infinity,
+    isRetryable: (thrown) => !isStopping(thrown),
+    wait: (thrown) => {
       context.onError(about, thrown)
-      await context.sleep(STORE_RETRY_MS)
-    }
-  }
+      return context.sleep(STORE_RETRY_MS)
+    },
+  })
 }
 
 /** Returns an error's message, for use as a reason in a log. */

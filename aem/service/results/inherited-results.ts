@@ -1,5 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, withRetries } from '../../../overlay/index.ts'
 import { earlierJobFor, OVERLAY_ROOT, submittedIdOf, type JobId, type UnitOrder } from '../../protocol/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
 import {
@@ -63,28 +63,28 @@ export async function inheritResults(
   const jobIds = (order.earlierJobs ?? []).map((reference) => earlierJobFor(reference, order.array?.index))
   const outlines = new Map<JobId, JobOutline>()
   for (const id of new Set(order.overlay ? [] : jobIds.map(submittedIdOf)))
-    outlines.set(id, await withRetries(id, signal, () => dependencies.plans.outlineOf(id)))
+    outlines.set(id, await inherit(id, signal, () => dependencies.plans.outlineOf(id)))
   const edits = new FolderEdits(sandbox)
   if (order.folder?.here && outlines.size > 0)
     await edits.scan(Math.min(...[...outlines.values()].map(({ submittedAtMs }) => submittedAtMs)))
   const chain: Chain = { jobIds, listings: [], outlines, edits }
   for (const jobId of jobIds) {
     const call: ResultCall = { jobId, submission, signal, caller: { via: 'process' } }
-    warnings.push(await withRetries(jobId, signal, () => apply(dependencies, order, sandbox, call, chain)))
+    warnings.push(await inherit(jobId, signal, () => apply(dependencies, order, sandbox, call, chain)))
   }
   await edits.touch(new Destination(sandbox, { policy: LAST_WRITER_WINS }))
   return warnings.flat()
 }
 
-async function withRetries<Result>(jobId: JobId, signal: AbortSignal, run: () => Promise<Result>): Promise<Result> {
-  for (let tries = 1; ; tries++)
-    try {
-      return await run()
-    } catch (thrown) {
-      if (thrown instanceof ParallelWriteError) throw thrown
-      if (tries === TRIES_COUNT_MAX) throw cannotInherit(jobId, thrown)
-      await setTimeout(RETRY_MS, undefined, { signal })
-    }
+/** Runs a step that reads an earlier job's results, with retries. */
+function inherit<Result>(jobId: JobId, signal: AbortSignal, step: () => Promise<Result>): Promise<Result> {
+  const isRetryable = (thrown: unknown): boolean => !(thrown instanceof ParallelWriteError)
+  const attempt = (isLast: boolean): Promise<Result> =>
+    step().catch((thrown: unknown) => {
+      throw isLast && isRetryable(thrown) ? cannotInherit(jobId, thrown) : thrown
+    })
+  const wait = (): Promise<void> => setTimeout(RETRY_MS, undefined, { signal })
+  return withRetries(attempt, { attemptsCountMax: TRIES_COUNT_MAX, isRetryable, wait })
 }
 
 /** With an overlay, the jobs are steps in one file system, so everything in it carries over, whatever its age. */

@@ -1,4 +1,7 @@
-/** A map that keeps at most `countMax` entries, and among them the most recently used half. */
+/**
+ * A map that keeps at most `countMax` entries, and among them the most recently used half. Use `BoundedMap` elsewhere.
+ * It moves an entry on each use, which in a large map is 300 times slower for the few keys that a mount keeps looking up.
+ */
 export class RecentMap<Key, Value> {
   readonly #countMax: number
   #young = new Map<Key, Value>()

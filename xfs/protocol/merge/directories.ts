@@ -2,7 +2,7 @@ import { asRoostError, BoundedMap } from '../../../overlay/index.ts'
 import { below, posixError, ROOT, type Entry } from '../catalog/index.ts'
 import { isUnchanged, splitPath, type Branch, type BranchEntry, type Tally } from './branch.ts'
 import { conflictName } from './conflict-names.ts'
-import { withRetries, type LiveDirectory, type LiveVolume } from './live-volume.ts'
+import { retryIfRaced, type LiveDirectory, type LiveVolume } from './live-volume.ts'
 import { exposes, hasSameAccess, metadataChanges } from './metadata.ts'
 
 const CACHED_COUNT_MAX = 4_096
@@ -49,8 +49,8 @@ export class Directories {
     if (this.#branch.at(path).base?.type !== 'directory' && path !== '/') return void (await this.make(path))
     const [directory, name] = splitPath(path)
     const parent = await this.find(directory)
-    if (parent) await withRetries(() => this.#lookAndUpdate(path, parent, below(parent.path, name)))
-    await withRetries(() => this.#updateMoved(path))
+    if (parent) await retryIfRaced(() => this.#lookAndUpdate(path, parent, below(parent.path, name)))
+    await retryIfRaced(() => this.#updateMoved(path))
   }
 
   /** Removes a directory that the branch has removed, if it is empty and still the same one. */
@@ -59,7 +59,7 @@ export class Directories {
     const parent = await this.find(directory)
     if (!parent) return
     const livePath = below(parent.path, name)
-    await withRetries(async () => {
+    await retryIfRaced(async () => {
       const live = await this.#live.look(livePath)
       if (!isUnchanged(this.#branch.at(path).base, live)) return
       await this.#live.commit(parent, [{ path: livePath, live, action: { type: 'remove' } }])
@@ -80,7 +80,7 @@ export class Directories {
     const { base, now } = this.#branch.at(path)
     if (now?.type !== 'directory') throw posixError('ENOTDIR', path)
     const livePath = below(parent.path, name)
-    return withRetries(async (isLast) => {
+    return retryIfRaced(async (isLast) => {
       const live = await this.#lookAndUpdate(path, parent, livePath)
       if (live?.type === 'directory') {
         // If only the live side has opened the directory, that applies to the branch's files too.
@@ -105,7 +105,7 @@ export class Directories {
   async #mayFill(path: string): Promise<boolean> {
     const { base, now } = this.#branch.at(path)
     if (!base || !now) return false
-    await withRetries(() => this.#updateMoved(path))
+    await retryIfRaced(() => this.#updateMoved(path))
     const live = await this.#live.lookFor(base)
     return live !== undefined && (hasSameAccess(base, now) || !(await this.#exposes(live, now)))
   }

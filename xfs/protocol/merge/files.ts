@@ -4,7 +4,7 @@ import { isUnchanged, splitPath, type Branch, type Tally } from './branch.ts'
 import { conflictName } from './conflict-names.ts'
 import type { Directories } from './directories.ts'
 import type { FileSet, SetMember } from './file-sets.ts'
-import { withRetries, type LiveDirectory, type LiveVolume } from './live-volume.ts'
+import { retryIfRaced, type LiveDirectory, type LiveVolume } from './live-volume.ts'
 import { hasMetadataConflict, hasSameAccess, metadataChanges, narrowed } from './metadata.ts'
 
 /** The live entry is full, pinned, sealed or closed to the member. The branch's can still be saved beside it. */
@@ -35,7 +35,7 @@ export class Files {
     const hasEdits = set.members.some(({ base, now }) => now && !isUnchanged(base, now))
     const directory = await (hasEdits ? this.#directories.make(path) : this.#directories.find(path))
     if (!directory) return this.#updateMoved(set.members)
-    await withRetries(async (isLast) => {
+    await retryIfRaced(async (isLast) => {
       const members = await this.#look(set, below(directory.path, name))
       await this.#updateMoved(set.members.filter(({ base }, at) => base?.inode !== members[at]?.live?.inode))
       const isChanged = members.some(({ base, now }) => !isUnchanged(base, now))
@@ -70,7 +70,7 @@ export class Files {
   async #updateMoved(members: readonly SetMember[]): Promise<void> {
     for (const { base, now } of members) {
       if (base?.type !== 'file' || !now || !isUnchanged(base, now)) continue
-      if (await withRetries(() => this.#live.update(base, now))) this.#tally.merged()
+      if (await retryIfRaced(() => this.#live.update(base, now))) this.#tally.merged()
     }
   }
 

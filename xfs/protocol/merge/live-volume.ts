@@ -1,5 +1,5 @@
 import { equals } from 'uint8arrays/equals'
-import { asRoostError, RoostError, type AbortSignalLike } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, withRetries, type AbortSignalLike } from '../../../overlay/index.ts'
 import {
   posixError,
   type Entry,
@@ -194,11 +194,9 @@ async function* chunksOf({ contents, sizeBytes }: BranchEntry): AsyncGenerator<U
 const ATTEMPTS_COUNT_MAX = 4
 
 /** Runs a step that compares and then commits, and repeats it if another writer came in between. */
-export async function withRetries<Result>(step: (isLast: boolean) => Promise<Result>): Promise<Result> {
-  for (let count = 1; ; count++)
-    try {
-      return await step(count === ATTEMPTS_COUNT_MAX)
-    } catch (thrown) {
-      if (count === ATTEMPTS_COUNT_MAX || !['ESTALE', 'EAGAIN'].includes(asRoostError(thrown).code)) throw thrown
-    }
+export function retryIfRaced<Result>(step: (isLast: boolean) => Promise<Result>): Promise<Result> {
+  return withRetries(step, {
+    attemptsCountMax: ATTEMPTS_COUNT_MAX,
+    isRetryable: (thrown) => ['ESTALE', 'EAGAIN'].includes(asRoostError(thrown).code),
+  })
 }

@@ -11,7 +11,7 @@ import { conflictName } from './conflict-names.ts'
 import type { Directories } from './directories.ts'
 import { fileSetOf } from './file-sets.ts'
 import type { Files } from './files.ts'
-import { withRetries, type LiveDirectory, type LiveVolume } from './live-volume.ts'
+import { retryIfRaced, type LiveDirectory, type LiveVolume } from './live-volume.ts'
 import { hasSameAccess } from './metadata.ts'
 
 /** An inode of the base that has a new name in the branch. */
@@ -51,7 +51,7 @@ export class Moves {
   async *run(): AsyncGenerator<string> {
     this.#plan()
     for (const move of this.#pending) {
-      const isSettled = await withRetries(() => this.#replay(move)).catch((thrown: unknown) => {
+      const isSettled = await retryIfRaced(() => this.#replay(move)).catch((thrown: unknown) => {
         const { code } = asRoostError(thrown)
         if (!/^E[A-Z]+$/.test(code) || code === 'ESTALE' || code === 'EAGAIN') throw thrown
         return this.#takeBack(move)

@@ -1,4 +1,4 @@
-import { RoostError } from '../../../../overlay/index.ts'
+import { BoundedMap, RoostError } from '../../../../overlay/index.ts'
 import { volumeNameOf } from '../../objects.ts'
 import type { EntryName } from '../entry-names.ts'
 import { formatInUse, HISTORY_FORMAT } from '../format.ts'
@@ -18,7 +18,7 @@ export class ChangeLog {
   readonly #rows: Rows
   readonly #tree: Tree
   /** When a directory was last renamed to each path, oldest first. Only queries use it, so replicas may differ. */
-  readonly #arrivalsMs = new Map<string, number>()
+  readonly #arrivalsMs = new BoundedMap<string, number>(CHANGES_COUNT_MAX)
   #indexedId = 0
 
   constructor(rows: Rows, tree: Tree) {
@@ -70,13 +70,10 @@ export class ChangeLog {
 
   #indexArrivals(): void {
     if (this.#indexedId === this.lastId) return
-    const arrivals = this.#arrivalsMs
     const firstId = this.#indexedId < this.lastId ? this.#indexedId + 1 : 0
     for (const [, { kind, type, path, atMs }] of this.#rows.history.changes.entriesFrom(idKey(firstId))) {
       if (kind !== 'rename' || type !== 'directory') continue
-      arrivals.delete(path)
-      arrivals.set(path, atMs)
-      if (arrivals.size > CHANGES_COUNT_MAX) arrivals.delete(arrivals.keys().next().value!)
+      this.#arrivalsMs.renew(path, atMs)
     }
     this.#indexedId = this.lastId
   }
