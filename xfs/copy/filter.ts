@@ -29,7 +29,10 @@ const CHARACTER_CLASSES: ReadonlyMap<string, string> = new Map(
 const TOKEN = /\*+|\\.|\[[!^]?\]?(?:\[:\w+:\]|\\.|[^\]\\])*\]|./gs
 const SET_MEMBER = /\[:(\w+):\]|\\?(.)(?:-\\?(.))?/gs
 
-/** Compiles include and exclude patterns with rsync's rules. The first pattern that matches decides. */
+/**
+ * Compiles include and exclude patterns with rsync's rules. The first pattern that matches decides. Matching backtracks,
+ * so use `matchesGlob` for patterns from other members.
+ */
 export function compileFilter(rules: readonly FilterRule[]): Filter {
   // The rule "!" clears the list.
   const compiled = rules

@@ -1,5 +1,7 @@
 // Translates SSH channels (RFC 4254) into sessions in a unit. The server runs on the user's machine, so a job needs no
 // sshd, account, key or open port, and works the same way if it is isolated or in a container.
+// The ssh2 package ignores `eow@openssh.com`, so that `ssh HOST yes | head` would never end, and it runs node-gyp when
+// it is installed.
 import { asRoostError } from '../../../../overlay/index.ts'
 import type { TerminalSize } from '../../../protocol/index.ts'
 import { connect, Session, SESSIONS_COUNT_MAX, type SessionRequest, type Target } from '../session.ts'
