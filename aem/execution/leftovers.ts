@@ -15,7 +15,7 @@ const FAILURE_CODE = 125
 /** How often they are looked for, 50 ms apart. Helpers such as `tee` and Python's resource tracker end in this time. */
 const ROUNDS_COUNT = 100
 /** Programs that only serve other processes, and that tools start unasked. This is a pattern for both sh and Perl. */
-const AGENTS = 'roost-console|ssh-agent|gpg-agent|dirmngr|keyboxd|scdaemon|dbus-daemon|dbus-launch'
+const AGENTS = 'roost-console|roost-api|ssh-agent|gpg-agent|dirmngr|keyboxd|scdaemon|dbus-daemon|dbus-launch'
 /** The processes can write more until they are killed. */
 const SEARCHED_BYTES_MAX = 256 * 1024
 

@@ -70,6 +70,8 @@ export async function apiServe(session: Session, _args: readonly string[], { for
 
 /** Serves a job that may submit jobs. The process is part of the unit, so it sees the job's files and ends with it. */
 async function serveJob({ host: { env, builtInPlugins: plugins }, signal }: Session): Promise<void> {
+  // Under this name, it does not count as work that the job's command has left unfinished (aem/execution/leftovers.ts).
+  process.title = 'roost-api'
   const [{ servePlainApi }, { parentJobClient }] = await Promise.all([import('../../api/v1/index.ts'), loadParentJob()])
   const parentJob = parentJobClient(env, signal)
   const userDir = jobStateDir(env)
