@@ -140,8 +140,8 @@ describe.skipIf(NO_OWNERS || whyNoNamespaces() || !existsSync(PROGRAMS_BIN))("on
     }
     expect(await statusFor(hosts[name], `127.0.0.1:${port}/api/contents`)).toBe(refusal)
     expect(await statusFor(hosts[name], `${addressOf(hosts[name])}:${port}`)).toBe('000')
-    for (const address of [url, `127.0.0.1:${port}/api/contents`])
-      expect(await statusFor(hosts.alice, address)).toBe('403')
+    expect(await statusFor(hosts.alice, url)).toBe('403')
+    expect(await statusFor(hosts.alice, `127.0.0.1:${port}/api/contents`)).toBe('000')
     const visible = await outputOf(shell('ps -eww -o args; roost show @last --json; roost logs @last 2>&1'))
     expect((url + visible).includes(token!)).toBe(false)
 

@@ -21,9 +21,9 @@ test('units receive events from each other and from the owner on another node', 
   await expect
     .poll(async () => (await look()).units?.every(({ state }) => state === 'running'), { timeout: 60_000 })
     .toBe(true)
-  const { id, units } = await look()
+  const { id, owner, units } = await look()
   const [one, other] = units.map(({ node, unitId }) => {
-    const caller: Caller = { via: 'job', job: { id, unit: unitId! } }
+    const caller: Caller = { via: 'job', job: { id, owner, unit: unitId! } }
     const member = nodes.find((each) => each.id === node)!
     return (path: string, body?: object) => ask(member, caller, path, body)
   })

@@ -132,5 +132,5 @@ test('only the owner can resume a failed job from its checkpoint as a new job', 
   expect(await fetched(terminal, next!, 'story')).toBe('\n\n')
   const stolen = await submitted(terminalAt(origin, OUTSIDER), { run: 'true', checkpoint: { from: `${id}/1` } })
   expect(await statusOf(wait(terminal.context, [stolen]))).toBe(126)
-  expect((await shown(terminal, stolen)).reason).toContain("only to its owner's jobs")
+  expect((await shown(terminalAt(origin, OUTSIDER), stolen)).reason).toContain("only to its owner's jobs")
 })
