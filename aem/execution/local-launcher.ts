@@ -264,13 +264,15 @@ export class LocalLauncher implements BackEnd {
     return this.#dependencies.isOwner?.(order.owner) === false
   }
 
-  /** Kills a unit that is filling the disk. Its teardown deletes its files. */
+  /** Kills a unit that is filling the disk, and deletes its files. */
   async #stopForDisk(unit: Unit): Promise<void> {
     const { order, directory } = unit
     // A checkpoint that is being packed would miss the deleted files.
     if (!directory || directory.isBeingPacked || this.#takeOver(order.unitId) !== unit) return
     directory.markKilled({ kind: 'signalled', reason: DISCARDED_REASON })
     await this.signal(order.unitId, 'KILL')
+    // This cannot wait for the exit, because the shim first needs space for the unit's last output.
+    if (unit.state === 'running') await this.#teardown.discardFiles(unit)
   }
 
   #launch(unit: Unit): Promise<StartedShim> {
@@ -422,7 +424,7 @@ export class LocalLauncher implements BackEnd {
       const found = await this.#recoverUnit(unitId, directory)
       if (found) recovered.push(found)
     }
-    this.diskReserve.watch()
+    this.diskReserve.recover()
     return recovered
   }
 

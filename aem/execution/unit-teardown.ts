@@ -63,7 +63,7 @@ export class UnitTeardown {
     void unlinkShortTmp(directory)
     void directory.trim()
     if (unit.order.mounts) exit = await this.#setup.mounts.settle(directory, exit)
-    if (losesFiles) await this.#discardFiles(unit)
+    if (losesFiles) await this.discardFiles(unit)
     else if (unit.order.folder) await this.#setup.folders.release(unit, { isReaped })
     unit.ended.resolve()
     return exit
@@ -90,7 +90,8 @@ export class UnitTeardown {
     directory.remove()
   }
 
-  async #discardFiles({ order, directory, cache }: Unit): Promise<void> {
+  /** Deletes the files and empties the cache of a killed unit that has filled the disk. Never rejects. */
+  async discardFiles({ order, directory, cache }: Unit): Promise<void> {
     try {
       await Promise.all([discardFiles(directory!), cache && this.#setup.caches?.emptyOne(cache.source)])
     } catch (cause) {

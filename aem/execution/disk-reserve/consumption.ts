@@ -33,14 +33,16 @@ export class Consumption<Item> {
     for (const item of this.#sizes.keys()) if (!items.has(item)) this.#sizes.delete(item)
   }
 
-  isStale({ free, reserve }: Reading): boolean {
-    const room = free - reserve
-    const roomBefore = this.#free - reserve
-    return room > LAST_STRETCH_SHARE * reserve && (room < roomBefore / 2 || room > roomBefore * 2)
+  isStale(reading: Reading): boolean {
+    const room = reading.free - reading.reserve
+    const roomBefore = this.#free - reading.reserve
+    return !isInLastStretch(reading) && (room < roomBefore / 2 || room > roomBefore * 2)
   }
 
-  note(free: number, sizes: ReadonlyMap<Item, number>): void {
-    this.#free = free
+  /** Takes a measurement, with a reading from after it. One that ends near the reserve would hide the growth that led there. */
+  note(reading: Reading, sizes: ReadonlyMap<Item, number>): void {
+    if (isInLastStretch(reading)) return
+    this.#free = reading.free
     for (const [item, size] of sizes) this.#sizes.set(item, size)
   }
 
@@ -59,4 +61,8 @@ export class Consumption<Item> {
     if (growthOf(new Set([...suspects.values()].flat())) < BLAMED_SHARE * consumed) return undefined
     return [...suspects].toSorted(([, one], [, other]) => growthOf(other) - growthOf(one))[0]?.[0]
   }
+}
+
+function isInLastStretch({ free, reserve }: Reading): boolean {
+  return free - reserve <= LAST_STRETCH_SHARE * reserve
 }

@@ -7,7 +7,7 @@ import type { UnitDirectory } from '../unit-directory.ts'
 /** Of more output than this, only the newest half stays. */
 const OUTPUT_BYTES_MAX = 4 * 1024 ** 2
 
-/** Deletes the files of an ended unit that has filled the disk, and keeps the end of its output. It can be repeated. */
+/** Deletes the files of a killed unit that has filled the disk, and keeps the end of its output. It can be repeated. */
 export async function discardFiles(directory: UnitDirectory): Promise<void> {
   const remover = new Remover()
   const emptied = [directory.work, directory.tmp]

@@ -12,6 +12,8 @@ import { Consumption } from './consumption.ts'
  * are deleted. Kernel quotas would need root and a prepared file system, so this polls, faster as the reserve nears.
  */
 const RESERVE = { share: 0.1, bytesMax: 2 * 1024 ** 3, inodesMax: 50_000 }
+/** With less than this share of the reserve left, a unit's size is evidence enough. */
+const CRITICAL_SHARE = 0.25
 /** The assumed top speed of a writer, that of the page cache. */
 const PER_MS = { bytes: 2_000_000, inodes: 200 }
 const POLL_MS = { min: 10, max: 1_000 }
@@ -77,10 +79,25 @@ export class DiskReserve {
     return this.#shortSinceMs
   }
 
-  /** Watches the disk while there are guests. Everything that a `newcomer` stores from now on counts as its growth. */
-  watch(newcomer?: Unit): void {
-    if (newcomer) for (const { consumption } of this.#resources) consumption.add(newcomer)
+  /** Watches the disk while there are guests. Everything that this one stores from now on counts as its growth. */
+  watch(newcomer: Unit): void {
+    for (const { consumption } of this.#resources) consumption.add(newcomer)
     if (this.#timer === undefined) this.#poll()
+  }
+
+  /**
+   * Takes over the guests of an earlier daemon. If most of the reserve has gone while nothing held them back, all of their
+   * files count as growth.
+   */
+  recover(): void {
+    const { root, guests } = this.#dependencies
+    const unchecked = guests().filter(({ directory }) => directory?.suspendedAtS === undefined)
+    for (const { consumption, read } of unchecked.length > 0 ? this.#resources : []) {
+      const { free, reserve } = read(statfsSync(root))
+      if (free < CRITICAL_SHARE * reserve) for (const unit of unchecked) consumption.add(unit)
+    }
+    this.#shortSinceMs = undefined
+    this.#poll()
   }
 
   /** Resolves once any shortage has been blamed. A unit can fill the disk and exit between two polls. */
@@ -123,17 +140,16 @@ export class DiskReserve {
     }
     this.#shortSinceMs = undefined
     const stale = limited.find((reading) => reading.resource.consumption.isStale(reading))
-    if (stale && !this.#isMeasuring) this.#inBackground(this.#remeasure(stale.resource, stale.free))
+    if (stale && !this.#isMeasuring) this.#inBackground(this.#remeasure(stale.resource))
     const fullInMs = Math.min(...limited.map(({ resource, free, reserve }) => (free - reserve) / resource.perMs))
     return Math.max(POLL_MS.min, Math.min(POLL_MS.max, fullInMs))
   }
 
-  async #remeasure({ consumption, measure }: Resource, free: number): Promise<void> {
+  async #remeasure({ consumption, measure, read }: Resource): Promise<void> {
     this.#isMeasuring = true
     try {
       const sizes = await measure(this.#dependencies.guests())
-      // Sizes from after the start of a shortage would hide its cause.
-      if (this.#shortSinceMs === undefined) consumption.note(free, sizes)
+      consumption.note(read(statfsSync(this.#dependencies.root)), sizes)
     } finally {
       this.#isMeasuring = false
     }

@@ -6,7 +6,7 @@ const SHORT = { free: 99, reserve }
 
 function blameAfter(free: number, before: Record<string, number>, now: Record<string, number>): string | undefined {
   const consumption = new Consumption<string>()
-  consumption.note(free, new Map(Object.entries(before)))
+  consumption.note({ free, reserve }, new Map(Object.entries(before)))
   const suspects = new Map(['a', 'b', 'c'].map((name) => [name, [name, 'cache']]))
   return consumption.blame(SHORT, new Map(Object.entries(now)), suspects)
 }
@@ -21,11 +21,20 @@ test('blames the fastest of several units that have used up the space together',
 
 test.each([
   ['the owner has written most of it', 200, { a: 5_000 }, { a: 5_040 }],
-  ['a little growth has merely tipped the balance', 101, { a: 0 }, { a: 2 }],
   ['the sizes are not known to be new, as after a restart', 200, {}, { a: 5_000, cache: 5_000 }],
   ['a shared cache has grown by less than half', 200, { cache: 0 }, { cache: 40 }],
 ])('blames nobody if %s', (_why, free, before, now) => {
   expect(blameAfter(free, before, now)).toBeUndefined()
+})
+
+test('ignores a measurement that ends near the reserve, and growth that merely tips the balance', () => {
+  const consumption = new Consumption<string>()
+  const blame = (size: number) => consumption.blame(SHORT, new Map([['a', size]]), new Map([['a', ['a']]]))
+  consumption.restart(101)
+  consumption.add('a')
+  expect(blame(2)).toBeUndefined()
+  consumption.note({ free: 110, reserve }, new Map([['a', 90]]))
+  expect(blame(91)).toBe('a')
 })
 
 test('wants a measurement whenever the room has halved or doubled, except just above the reserve', () => {

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { until, type Machine } from '../../../support/machine.ts'
@@ -45,6 +45,24 @@ describe.skipIf(!disk)("another member's job on a small disk", () => {
     expect(outcome).toMatchObject({ status: 137, stdout: 'started\n', stderr: expect.stringContaining(REASON) })
     expect(freeMib()).toBeGreaterThan(350)
     expect(statfsSync(disk!.path).ffree).toBeGreaterThan(15_000)
+  })
+
+  test.each(['stalled', 'down'])('gives the space back if it has taken all while the daemon was %s', async (how) => {
+    const script = 'until [ -e go ]; do sleep 0.1; done; head -c 500M /dev/zero >big; seq 9999 >&2; sleep 600'
+    const { id } = await guest.json('run', '--detach', ...ON_LENDER, script)
+    await until('the job runs', async () => (await guest.run('exec', id, '--', 'true')).status === 0)
+    const { pid } = await owner.ask('/status')
+    const [sandbox] = globSync(join(disk!.path, `data/plugins/aem/units/${id}.*/work`))
+    process.kill(pid, how === 'down' ? 'SIGKILL' : 'SIGSTOP')
+    writeFileSync(join(sandbox!, 'go'), '')
+    await until('the disk is full', () => freeMib() === 0)
+    if (how === 'down') {
+      // A daemon needs some space to start.
+      execFileSync('mount', ['-o', 'remount,size=405m', disk!.path])
+      await owner.up()
+    } else process.kill(pid, 'SIGCONT')
+    expect(await guest.run('wait', id)).toMatchObject({ status: 137 })
+    expect(freeMib()).toBeGreaterThan(350)
   })
 
   test('gives back the space of its output', async () => {
