@@ -35,6 +35,8 @@ const INSTALLED_LOCALE = /^(LANG|LC_\w+)=[a-z]{2,3}_[A-Z]{2}[.@]/
 const SOFTWARE_NAMES = anyOf(`
   PATH LD_LIBRARY_PATH LD_PRELOAD PYTHONPATH PYTHONHOME VIRTUAL_ENV(_PROMPT)? (JAVA|CUDA)_HOME
   (CONDA|MAMBA)_(EXE|PYTHON_EXE|PREFIX(_\\d+)?|ROOT_PREFIX|DEFAULT_ENV|PROMPT_MODIFIER|SHLVL)`)
+/** Functions that a site's profile exports, and that a node has in its own form. */
+const SITE_FUNCTIONS = anyOf('module ml which scl spack conda mamba micromamba')
 /** Settings that hold no credential. Only these and `SOFTWARE_NAMES` appear in a job's description. */
 const HARMLESS_NAMES = anyOf('TZ LANG LC_(ALL|COLLATE|CTYPE|NUMERIC|TIME) [A-Z]+_NUM_THREADS SRUN_.* SLURM_.*')
 
@@ -110,6 +112,7 @@ function addVariables(
     else draft.append(['secrets'], name, origin)
   }
   if (!request.all) return
+  refuseFunctions(draft, Object.keys(env ?? {}), origin, code)
   const hasOwnSoftware = ['container', 'env-from'].some((field) => draft.has(field) || field in overrides)
   const isOfMachine = (name: string, value: string): boolean =>
     SESSION_NAMES.test(name) ||
@@ -123,6 +126,20 @@ function addVariables(
   for (const { name, value } of inherited) add(name, value)
   const names = inherited.map(({ name }) => name)
   if (names.length > 0) draft.inform(`exporting ${countText(names.length, 'variable')}: ${namesText(names)}`)
+}
+
+/** Throws if a script calls a function that it would inherit through `export -f`, since functions are not sent. */
+function refuseFunctions(draft: Draft, variables: readonly string[], origin: Origin, code: string): void {
+  const words = new Set(code.replaceAll(/^\s*#.*$/gm, '').split(/[\s;&|()`]+/))
+  for (const variable of variables) {
+    const name = /^BASH_FUNC_([\w.-]+)%%$/.exec(variable)?.[1]
+    if (name === undefined || SITE_FUNCTIONS.test(name) || !words.has(name)) continue
+    if (code.includes(`${name}()`) || code.includes(`${name} ()`) || code.includes(`function ${name}`)) continue
+    throw draft.fault(origin, `the script uses your shell's function ${name}, which the job would not have`, {
+      code: 'USAGE',
+      hint: `define it in the script; if the script gets it elsewhere, run \`export -fn ${name}\` first`,
+    })
+  }
 }
 
 function namesText(variables: readonly string[]): string {

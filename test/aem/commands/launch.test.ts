@@ -132,6 +132,7 @@ describe('an item that would be evaluated', () => {
 
   test.each([
     ['eval echo {}'],
+    ['echo "gzip {}" | bash -e'],
     ["sh -c 'echo {}'"],
     [`sh -c "echo '{}'"`],
     ['ssh host cat'],

@@ -118,6 +118,13 @@ describe('exported variables', () => {
     expect(JSON.stringify(job.raw)).not.toContain('hidden')
   })
 
+  test('include no functions, so a script that calls one is refused', () => {
+    const env = { 'BASH_FUNC_prepare%%': '() { :; }', 'BASH_FUNC_module%%': '() { :; }' }
+    expect(() => read('-t 1', { env }, 'prepare >out')).toThrow('function prepare')
+    for (const body of ['# prepare\nmodule load gcc', 'prepare() { :; }; prepare'])
+      expect(read('-t 1', { env }, body).description.secrets).toBeUndefined()
+  })
+
   test('are secrets if they are named, unless the script spells out the value', () => {
     const job = read('-t 1', { env: { A: 'hidden1', DISPLAY: ':0' }, sbatch: ['--export=A,DISPLAY,B=hidden2'] })
     expect(job.secrets).toEqual({ A: 'hidden1', DISPLAY: ':0', B: 'hidden2' })

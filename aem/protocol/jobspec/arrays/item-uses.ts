@@ -41,6 +41,10 @@ const BEFORE_JOINED = new RegExp(
   String.raw`(?:^|[;&|({\n]|\b(?:then|else|do|exec) )\s*(?:eval|ssh +\S+) (${SAME_COMMAND})`,
 )
 
+/** The text before and after something that is printed into a shell's input. */
+const BEFORE_PRINTED = new RegExp(String.raw`${COMMAND}(?:echo|printf) ${SAME_COMMAND}`)
+const AFTER_PIPED = /^[^;&|\n]*\| *(?:ba|da|k|z|a)?sh(?: +-[a-bd-z]+)* *(?:$|[;&|)>\n])/
+
 const SUBSTITUTION = /[$<>]\(|\$\{|`/
 /** Matches code with a subscript that comes from a variable or a command. */
 const COMPUTED_SUBSCRIPT = /\w\[[^\]\s]{0,80}\$/
@@ -151,7 +155,8 @@ export class ShellCode {
   }
 
   #useInOtherCode(start: number, end: number): Use {
-    const { before } = this.#around(start, end)
+    const { before, after } = this.#around(start, end)
+    if (BEFORE_PRINTED.test(before) && AFTER_PIPED.test(after)) return 'code'
     const [, source] = BEFORE_SOURCE.exec(before) ?? BEFORE_JOINED.exec(before) ?? []
     if (source === undefined) return 'word'
     const written = this.#code.slice(start - source.length, start)
