@@ -34,6 +34,7 @@ export async function selectJobFiles(
     named: new Set(inputs.map(({ name }) => name)),
     reserved: reservedPathsOf(job),
     isResult: (path, stats) => journal?.includes(path, stats) ?? false,
+    isCreated: (path) => journal?.recordOf(`${path}/`) !== undefined,
   })
 }
 

@@ -52,6 +52,7 @@ describe.skipIf(isUnavailable)('programs in other languages', { timeout: 400_000
     laptop = await grid.user('laptop')
     const { ticket } = await owner.ask('/v1/invites', { uses: 2 })
     await owner.json('node', 'guests', 'on')
+    await owner.json('vo', 'inviters', 'add', 'everyone')
     await Promise.all([guest.json('join', ticket, '--via', 'owner'), laptop.json('join', ticket, '--client')])
   }, 300_000)
 

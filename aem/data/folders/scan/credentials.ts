@@ -38,6 +38,8 @@ const CREDENTIALS: readonly Credential[] = [
   // Binary OpenPGP secret keys, then Kerberos keytabs, whose first entry starts with a realm
   { head: /^(\x94.|\x95..)\x04.{4}(\x01[\x04\x08\x0C\x10]\x00|\x11[\x04\x08\x0C]\x00|[\x13\x16].[*+])/s },
   { head: /^\x05\x02\x00\x00..\x00[\x01-\x04]\x00.[\w.-]{3}/s },
+  // roost's own invitations and login tickets, also as `--json` prints them
+  { head: /^(\s*\{\s*"ticket":)?\s*"?roost(1|2-login)-[\w-]{40}/ },
   // Logins to servers, databases and package registries
   { path: /[._]netrc|\.authinfo|\.pgpass|pgpass\.conf|\.my(login)?\.cnf|\.smbcredentials|\.vault[-_](token|pass\w*)/ },
   { path: /\.git-credentials|\.config\/git\/credentials|\.config\/gh\/hosts\.yml|\.config\/glab-cli\/config\.yml/ },

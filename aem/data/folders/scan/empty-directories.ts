@@ -1,5 +1,6 @@
 import { existsSync, lstatSync, opendirSync, type Stats } from 'node:fs'
 import { basename, join } from 'node:path'
+import { RoostError, shellWord } from '../../../../overlay/index.ts'
 import { isWithin } from '../../disk/index.ts'
 import { diskPath, listNames, parentOf } from '../index.ts'
 import { isPrivate, type Selection } from './selection.ts'
@@ -15,7 +16,7 @@ const TOOL_DIRECTORY =
 const TOOL_MARKERS = ['pyvenv.cfg', 'conda-meta', 'CACHEDIR.TAG']
 /** Files that only keep a directory in Git or describe it, or that a desktop leaves there. */
 const PLACEHOLDER =
-  /(^|\/)(\.(git-?keep|keep(me)?|gitignore|roostignore|placeholder|empty|DS_Store)|Thumbs\.db|README(\.(md|rst|txt))?)$/i
+  /(^|\/)(\.(git-?keep|keep(me)?|gitignore|roostignore|placeholder|empty|DS_Store)|Thumbs\.db|(README|LICEN[SC]E)(\.(md|rst|txt))?|[^/]+\.dvc)$/i
 /** Names such as `checkpoint-500` and `2026-11-02` are from earlier runs. A program might resume from an empty one. */
 const NUMBERED = /\d{3}|(^|[-_=])\d+$/
 const DEPTH_MAX = 3
@@ -31,6 +32,8 @@ interface Project {
   readonly reserved: readonly string[]
   /** Returns whether an earlier job wrote a file. */
   readonly isResult: (path: string, stats: Stats) => boolean
+  /** Returns whether an earlier job created a directory. */
+  readonly isCreated: (path: string) => boolean
 }
 
 export interface SettledSelection extends Selection {
@@ -38,7 +41,10 @@ export interface SettledSelection extends Selection {
   readonly dataDirectories: readonly string[]
 }
 
-/** Removes the directories that would look empty although they are not, and adds the ignored ones that are. */
+/**
+ * Removes the directories that would look empty although they are not, and adds the ignored ones that are. Throws `USAGE`
+ * for a directory of the user's that also has results, since a job could need either its data or its checkpoints.
+ */
 export function settleDirectories(selection: Selection, project: Project): SettledSelection {
   const filled = new Set([''])
   for (const { type, path } of selection.entries)
@@ -60,6 +66,15 @@ export function settleDirectories(selection: Selection, project: Project): Settl
       if (!absent.has(top) && hasOwnData(path, project)) absent.add(top)
     } else if (withResults.has(parentOf(path)) && hasOwnData(path, project)) partial.add(parentOf(path))
   }
+  const mixed = [...partial].find((path) => !project.isCreated(path))
+  if (mixed !== undefined)
+    throw new RoostError(
+      'USAGE',
+      `the ignored directory ${mixed} has both your own files and results of earlier jobs`,
+      {
+        hint: `send all of it with \`--in ${shellWord(mixed)}\`, or none with --fresh or a line in .roostignore`,
+      },
+    )
   const dataDirectories = [...absent, ...partial].map((path) => `${path}/`)
   for (const top of selection.credentials.flatMap((path) => emptyAbove(path) ?? [])) absent.add(top)
   const isPresent = (path: string): boolean => filled.has(path) || (!absent.has(path) && isPresent(parentOf(path)))

@@ -38,6 +38,8 @@ test.each(['.', 'deep'])('credentials stay behind by name or contents, when %s i
     'prod.env': 'RATE=1\nAPI_KEY=abc\n',
     '.env.example': KEY,
     'notes.dat': KEY,
+    ticket: `roost1-${'a'.repeat(80)}\n`,
+    'login.json': `{"ticket":"roost2-login-${'a'.repeat(80)}"}`,
     'both.pem': armored('CERTIFICATE') + armored('RSA PRIVATE KEY'),
     pgp: armored('PGP PRIVATE KEY BLOCK'),
     putty: 'PuTTY-User-Key-File-3: ssh-ed25519\n',

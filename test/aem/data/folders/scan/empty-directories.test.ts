@@ -4,7 +4,11 @@ import { selectFiles, settleDirectories } from '../../../../../aem/data/folders/
 import { folderWith } from '../fixture.ts'
 
 /** Returns the directories that a job gets, and those that are reported. Files called `result` are from earlier jobs. */
-async function settle(rules: string, names: string, { inputs = [] as string[], fresh = true } = {}): Promise<string[]> {
+async function settle(
+  rules: string,
+  names: string,
+  { inputs = [] as string[], fresh = true, isCreated = true } = {},
+): Promise<string[]> {
   const folder = folderWith({ ...Object.fromEntries(names.split(' ').map((name) => [name, ''])), '.gitignore': rules })
   const isResult = (path: string): boolean => path.endsWith('result')
   const earlier = {
@@ -14,7 +18,7 @@ async function settle(rules: string, names: string, { inputs = [] as string[], f
     laterTimesOf: () => [],
   }
   const all = ['.', ...inputs].map((name) => ({ name, file: join(folder, name) }))
-  const project = { folder, named: new Set(inputs), reserved: ['mounted'], isResult }
+  const project = { folder, named: new Set(inputs), reserved: ['mounted'], isResult, isCreated: () => isCreated }
   const { entries, dataDirectories } = settleDirectories(await selectFiles(all, { earlier }), project)
   const present = entries.flatMap(({ type, path }) => (type === 'directory' ? path : []))
   return [present.sort().join(' '), dataDirectories.join(' ')]
@@ -46,5 +50,9 @@ test('a directory stays if an input names it or a file in it', async () => {
 test("a directory that an earlier job also created does not hide the user's files", async () => {
   expect(await settle('out/', 'out/mine', { fresh: false })).toEqual(['', 'out/'])
   expect(await settle('out/', 'out/mine out/result', { fresh: false })).toEqual(['out', 'out/'])
+  const usersOwn = { fresh: false, isCreated: false }
+  await expect(settle('out/', 'out/mine out/result', usersOwn)).rejects.toThrow('both your own files and results')
+  expect(await settle('out/', 'out/mine out/result', { ...usersOwn, inputs: ['out'] })).toEqual(['out', ''])
+  expect(await settle('out/', 'out/result', usersOwn)).toEqual(['out', ''])
   expect(await settle('out/', 'out/result', { fresh: false })).toEqual(['out', ''])
 })
