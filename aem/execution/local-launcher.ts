@@ -58,6 +58,8 @@ export interface LauncherDependencies extends SetupDependencies {
   readonly onExit: (unitId: UnitId, exit: UnitExit) => void
   /** Checks a port on another machine. If absent, units that are kept off the LAN cannot reach their peers there. */
   readonly findPeerPort?: (member: string, port: number, addressHex: string) => Promise<boolean | undefined>
+  /** Sets aside the space that a daemon needs to start, in case other members' units fill the disk while none runs. */
+  readonly holdSpareSpace?: () => Promise<void>
   /** Returns what measures the machine's GPUs, once it has started. */
   readonly gpuLoads?: () => GpuLoads | undefined
 }
@@ -130,6 +132,7 @@ export class LocalLauncher implements BackEnd {
     this.diskReserve = new DiskReserve({
       root: dependencies.root,
       log: dependencies.log,
+      holdSpareSpace: dependencies.holdSpareSpace,
       guests: () => [...this.#residents()].filter((unit) => this.#isGuest(unit) && !hasEnded(unit)),
       stop: (unit) => this.#stopForDisk(unit),
     })

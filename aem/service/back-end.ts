@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { holdSpareSpace } from '../../lib/common/disk/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import {
   probeHost,
@@ -71,6 +72,7 @@ export async function prepareBackEnd(
         kerberos,
         caches: { root: join(dataDir, 'caches'), bytesMax: backEnd.cacheBytesMax ?? sandboxBytesMax },
         serveJob,
+        holdSpareSpace: () => holdSpareSpace(join(dataDir, '../..')),
         allowsMounts: backEnd.allowsMounts,
         ...dependencies,
       },

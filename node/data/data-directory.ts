@@ -5,7 +5,7 @@ import type { Level } from 'level'
 import { RoostError } from '../../overlay/index.ts'
 import { openLevel, SMALL_MEMORY } from './open-database.ts'
 import type { RecoveringLevel } from './recovering-level.ts'
-import { makePrivateDirectory, mapDiskError, writeFileAtomic } from '../../lib/common/disk/index.ts'
+import { makePrivateDirectory, mapDiskError, releaseSpareSpace, writeFileAtomic } from '../../lib/common/disk/index.ts'
 
 /** A private section of the database, with ordered string keys and binary values. */
 export type Store = AbstractSublevel<Level<string, Uint8Array>, string | Buffer | Uint8Array, string, Uint8Array>
@@ -41,6 +41,7 @@ export async function openDataDirectory(path: string): Promise<DataDirectory> {
   await makePrivateDirectory(path)
   try {
     await chmod(path, 0o700)
+    releaseSpareSpace(path)
   } catch (error) {
     throw mapDiskError(error, path)
   }

@@ -24,6 +24,8 @@ interface Dependencies {
   /** A directory on the disk of the sandboxes. */
   readonly root: string
   readonly log: Log
+  /** Sets aside the space that a daemon needs to start. */
+  readonly holdSpareSpace?: (() => Promise<void>) | undefined
   /** Lists other members' units that have not ended. */
   readonly guests: () => readonly Unit[]
   /** Stops a unit, and has its files deleted. */
@@ -64,6 +66,8 @@ export class DiskReserve {
   #shortSinceMs: number | undefined
   #readAtMs = -Infinity
   #timer: NodeJS.Timeout | undefined
+  /** Set once the spare space has been asked for. */
+  #holding: Promise<void> | undefined
   #isMeasuring = false
   #isClosed = false
   /** Is called when a shortage begins. */
@@ -139,8 +143,10 @@ export class DiskReserve {
       return READING_MS
     }
     this.#shortSinceMs = undefined
+    const { holdSpareSpace, guests } = this.#dependencies
+    if (holdSpareSpace && guests().length > 0) this.#holding ??= this.#inBackground(holdSpareSpace())
     const stale = limited.find((reading) => reading.resource.consumption.isStale(reading))
-    if (stale && !this.#isMeasuring) this.#inBackground(this.#remeasure(stale.resource))
+    if (stale && !this.#isMeasuring) void this.#inBackground(this.#remeasure(stale.resource))
     const fullInMs = Math.min(...limited.map(({ resource, free, reserve }) => (free - reserve) / resource.perMs))
     return Math.max(POLL_MS.min, Math.min(POLL_MS.max, fullInMs))
   }
@@ -166,11 +172,13 @@ export class DiskReserve {
       const culprit = consumption.blame(reading, sizes, suspects)
       if (culprit && !this.#isClosed) await stop(culprit)
     }
-    this.#inBackground(this.#blaming.run(blame))
+    void this.#inBackground(this.#blaming.run(blame))
   }
 
-  #inBackground(work: Promise<void>): void {
-    work.catch((cause: unknown) => this.#dependencies.log.warn({ cause }, "failed to keep the disk's reserve free"))
+  #inBackground(work: Promise<void>): Promise<void> {
+    return work.catch((cause: unknown) =>
+      this.#dependencies.log.warn({ cause }, "failed to keep the disk's reserve free"),
+    )
   }
 }
 

@@ -19,3 +19,4 @@ export {
   RECOVERED_SUFFIX,
   type RecoveredDescription,
 } from './recovered-files.ts'
+export { holdSpareSpace, releaseSpareSpace } from './spare-space.ts'

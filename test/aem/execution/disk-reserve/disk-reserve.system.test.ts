@@ -30,6 +30,7 @@ describe.skipIf(!disk)("another member's job on a small disk", () => {
   })
 
   afterAll(async () => {
+    await owner.run('down')
     await Promise.all(machines.map((machine) => machine.end()))
     disk!.unmount()
   })
@@ -56,11 +57,8 @@ describe.skipIf(!disk)("another member's job on a small disk", () => {
     process.kill(pid, how === 'down' ? 'SIGKILL' : 'SIGSTOP')
     writeFileSync(join(sandbox!, 'go'), '')
     await until('the disk is full', () => freeMib() === 0)
-    if (how === 'down') {
-      // A daemon needs some space to start.
-      execFileSync('mount', ['-o', 'remount,size=405m', disk!.path])
-      await owner.up()
-    } else process.kill(pid, 'SIGCONT')
+    if (how === 'down') await owner.json('up', '--detach')
+    else process.kill(pid, 'SIGCONT')
     expect(await guest.run('wait', id)).toMatchObject({ status: 137 })
     expect(freeMib()).toBeGreaterThan(350)
   })
