@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs'
+import { globSync, readFileSync, statSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { temporaryDirectory } from '../aem/execution/fixture.ts'
 import { createGrid, GridNode, startGrid } from '../compat/grid.ts'
@@ -85,7 +85,9 @@ test('lose a majority, including the first machine', { timeout: TEST_MS }, async
   })
   await n4.text('recover --export rescued')
   expect(n4.read('rescued/volume.home/f')).toBe('precious')
-  expect(JSON.parse(n4.read('rescued/space.default/objects.jsonl'))).toMatchObject({ key: 'best', value: 0.31 })
+  expect(
+    JSON.parse(readFileSync(globSync(`${n4.home}/rescued/space.default-*/*/objects.jsonl`)[0]!, 'utf8')),
+  ).toMatchObject({ key: 'best', value: 0.31 })
   const interim = await n4.submit(job)
 
   n4.write('grid.key', n1.read('grid.key'))

@@ -50,7 +50,7 @@ export function requireAllowed(parts: AccessDependencies, visitor: Visitor, audi
   throw new RoostError('DENIED', `${name} belongs to ${whom}, who has not shared it with you`, {
     hint: audience.isCopy
       ? `ask ${whom} to submit the service again with \`${flag}\``
-      : `ask ${whom} to repeat \`roost app publish ${name}\` with \`${flag}\``,
+      : `ask ${whom} to add \`${flag}\` to their \`roost app publish ${name}\` command, and repeat it`,
     data: { isPrivate: true },
   })
 }

@@ -248,7 +248,7 @@ describe('tunnel access control', () => {
     expect(await received(own.port)).toBe('notes')
     for (const name of ['notes', 'any/notes'])
       expect((await first.machine.run('app', 'connect', name)).stderr).toMatch(
-        /not shared it with you.*ask .* to repeat `roost app publish notes` with `--allow \S+`/s,
+        /not shared it with you.*ask .* to add `--allow \S+` to their `roost app publish notes`/s,
       )
     expect(await share('--allow', 'nobody')).toContain('MEMBER_NOT_FOUND')
 
