@@ -37,6 +37,7 @@ beforeAll(async () => {
   await n3.text('fs put - home:/f', 'precious')
   await n3.text('fs chmod 777 home:/')
   await n3.text('object put best 0.31')
+  await n3.text('space set default --others write')
   earlier = await n3.submit({ run: 'true', where: 'Name == "n3"' })
   await n3.waitForJob(earlier, ({ state, copies }) => state === 'done' && copies === 3)
   await untilVolumeIsWhole(n3, 'home')
@@ -97,13 +98,13 @@ test('lose a majority, including the first machine', { timeout: TEST_MS }, async
     'job log of n3',
     'job log of n4',
     'quota ledger',
-    'space default',
+    "the members' default spaces",
     'volume home',
   ])
     expect(output).toContain(`${title}: rebuilt`)
   expect(await n4.text('fs cat home:/f')).toBe('precious')
-  await n4.text('object put next 0.29')
-  expect(await n4.text('object get best next')).toBe('0.31\n0.29\n')
+  await n4.text('object put next 0.29 --space @user-n3')
+  expect(await n4.text('object get best next --space @user-n3')).toBe('0.31\n0.29\n')
   await n4.text('fs put - home:/g', 'new')
   for (const id of [earlier, interim, await n4.submit(job)]) await n4.waitForJob(id, 'done')
   await n4.text('ps --all')
