@@ -12,7 +12,7 @@ import {
   type Roster,
 } from '../../../overlay/index.ts'
 
-/** Who may connect to a publication. */
+/** The members who may connect to a publication. */
 export interface Audience {
   readonly name: string
   /** The member who published it, or whose job did. Absent if it is the node's, and so that of the node's user. */

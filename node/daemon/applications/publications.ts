@@ -27,7 +27,7 @@ export interface StoredPublication {
   readonly fields: PublicationFields
   readonly owner: Owner
   readonly statement?: MemberStatement
-  /** Who may connect besides the owner. */
+  /** The members and groups that may connect besides the owner. */
   readonly allow?: AccessList
 }
 
