@@ -61,7 +61,7 @@ describe.skipIf(isUnavailable)('what a grid serves to browsers and to Prometheus
     })
     const options = { config, settings: { ROOST_SHARED_DIR: sockets } }
     owner = await grid.add('owner', options)
-    await owner.json('fs', 'mk', 'vault', '--copies', '1', '--encrypted')
+    await owner.json('fs', 'mk', 'vault', '--copies', '1', '--encrypted', '--shared')
     const post = `curl -s --unix-socket "$ROOST_SOCKET" http://roost/aem/metrics --json '{"progress": 0.5}'`
     const job = { run: `while :; do ${post}; sleep 3; done`, cores: 1 }
     jobId = (await owner.json('submit', owner.write('job.yaml', JSON.stringify(job)))).id
