@@ -66,8 +66,7 @@ export class DiskReserve {
   #shortSinceMs: number | undefined
   #readAtMs = -Infinity
   #timer: NodeJS.Timeout | undefined
-  /** Set once the spare space has been asked for. */
-  #holding: Promise<void> | undefined
+  #hasSpareSpace = false
   #isMeasuring = false
   #isClosed = false
   /** Is called when a shortage begins. */
@@ -144,9 +143,12 @@ export class DiskReserve {
     }
     this.#shortSinceMs = undefined
     const { holdSpareSpace, guests } = this.#dependencies
-    if (holdSpareSpace && guests().length > 0) this.#holding ??= this.#inBackground(holdSpareSpace())
+    if (holdSpareSpace && !this.#hasSpareSpace && guests().length > 0) {
+      this.#hasSpareSpace = true
+      this.#inBackground(holdSpareSpace())
+    }
     const stale = limited.find((reading) => reading.resource.consumption.isStale(reading))
-    if (stale && !this.#isMeasuring) void this.#inBackground(this.#remeasure(stale.resource))
+    if (stale && !this.#isMeasuring) this.#inBackground(this.#remeasure(stale.resource))
     const fullInMs = Math.min(...limited.map(({ resource, free, reserve }) => (free - reserve) / resource.perMs))
     return Math.max(POLL_MS.min, Math.min(POLL_MS.max, fullInMs))
   }
@@ -172,13 +174,11 @@ export class DiskReserve {
       const culprit = consumption.blame(reading, sizes, suspects)
       if (culprit && !this.#isClosed) await stop(culprit)
     }
-    void this.#inBackground(this.#blaming.run(blame))
+    this.#inBackground(this.#blaming.run(blame))
   }
 
-  #inBackground(work: Promise<void>): Promise<void> {
-    return work.catch((cause: unknown) =>
-      this.#dependencies.log.warn({ cause }, "failed to keep the disk's reserve free"),
-    )
+  #inBackground(work: Promise<void>): void {
+    work.catch((cause: unknown) => this.#dependencies.log.warn({ cause }, "failed to keep the disk's reserve free"))
   }
 }
 
