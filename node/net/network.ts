@@ -227,7 +227,6 @@ class Libp2pNetwork implements Network {
       runtime,
       log,
       counters,
-      versions,
       open: (peer) => this.#dialer.open(peer, GRID_PROTOCOL, GRID_STREAMS_COUNT_MAX),
       isHandshaking: (peer) => this.#isHandshaking(peer),
       penalize,

@@ -140,16 +140,6 @@ export interface Wire<Message> {
   readonly messageBytesMax: number
   /** Validates an incoming message. Throws `MESSAGE_MALFORMED` if it is invalid. */
   parse(value: unknown): Message
-  /** Earlier versions that are still supported, newest first. Each pair of nodes uses the newest version they share. */
-  readonly older?: readonly OlderWire<Message>[]
-}
-
-/** Translates between an earlier version of a protocol and the current one. */
-export interface OlderWire<Message> {
-  readonly id: string
-  parse(value: unknown): Message
-  /** Converts a message to this version. Returns undefined if it has no equivalent; the message is then dropped. */
-  express(message: Message): Plain | undefined
 }
 
 /** The wire format of an RPC protocol. */
@@ -158,19 +148,4 @@ export interface CallWire<Request, Reply> {
   readonly messageBytesMax: number
   parseRequest(value: unknown): Request
   parseReply(value: unknown): Reply
-  /** Earlier versions that are still supported, newest first. */
-  readonly older?: readonly OlderCallWire<Request, Reply>[]
-}
-
-/** Translates between an earlier version of an RPC protocol and the current one. */
-export interface OlderCallWire<Request, Reply> {
-  readonly id: string
-  parseRequest(value: unknown): Request
-  parseReply(value: unknown): Reply
-  /**
-   * Converts a request to this version. Returns undefined if it has no equivalent; the call then fails with
-   * `PROTOCOL_UNKNOWN`.
-   */
-  expressRequest(request: Request): Plain | undefined
-  expressReply(reply: Reply): Plain | undefined
 }

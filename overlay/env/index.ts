@@ -7,7 +7,6 @@ export type {
   CallWire,
   Crypto,
   Env,
-  OlderCallWire,
   PeerId,
   Plain,
   Protocol,

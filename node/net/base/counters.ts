@@ -1,7 +1,6 @@
 /**
- * Named counters for `/metrics`. The set of names is fixed, and each ends in its unit. In these public names,
- * "unspoken" means unsupported by the peer's version, "straightened" means upgraded from relayed to direct, and
- * "strangers" are non-members.
+ * Named counters for `/metrics`. The set of names is fixed, and each ends in its unit. In these public names, "straightened"
+ * means upgraded from relayed to direct, and "strangers" are non-members.
  */
 export class Counters {
   readonly #counts = new Map<string, number>()
@@ -27,7 +26,6 @@ export type CounterName =
   | 'grid_dropped_messages'
   | 'grid_malformed_frames'
   | 'grid_unknown_protocol_frames'
-  | 'grid_unspoken_messages'
   | 'grid_busy_calls'
   | 'grid_busy_answers'
   | 'grid_dropped_answers'

@@ -1,20 +1,8 @@
 import { BoundedMap, RoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 
-/**
- * Negotiates protocol versions. The version is the last part of a protocol id, and a node may support several.
- *
- * There is no upfront exchange. The sender tries its newest version, and a peer that lacks it replies with
- * `PROTOCOL_UNKNOWN`, listing its supported versions in the field `spoken`. Peers that run the same version therefore
- * pay nothing. The result is cached until the last stream to the peer closes, because the peer may come back upgraded.
- */
+/** Records the peers that serve a protocol only in other versions. The version is the last part of a protocol id. */
 
-/** The maximum number of peers whose differing versions are cached. The oldest entry is evicted. */
-const PEERS_COUNT_MAX = 4_096
-/** Limits on the protocols per peer, and versions per protocol, that are accepted from a peer's errors. */
-const PROTOCOLS_COUNT_MAX = 64
-const VERSIONS_COUNT_MAX = 16
-const ID_CHARS_MAX = 128
 /** How long a mismatch is reported after it last occurred. */
 const MISMATCH_MS = 600_000
 /** The maximum number of reported mismatches. The oldest is evicted. */
@@ -36,58 +24,10 @@ export interface VersionsDependencies {
 
 export class Versions {
   readonly #dependencies: VersionsDependencies
-  readonly #ours = new Map<string, readonly string[]>()
-  readonly #theirs = new BoundedMap<PeerId, Map<string, readonly string[]>>(PEERS_COUNT_MAX)
   readonly #mismatches = new BoundedMap<string, VersionMismatch & { readonly lastMs: number }>(MISMATCHES_COUNT_MAX)
 
   constructor(dependencies: VersionsDependencies) {
     this.#dependencies = dependencies
-  }
-
-  /** Registers the versions of a protocol that this node supports, newest first. */
-  register(ids: readonly string[]): void {
-    this.#ours.set(nameOf(ids[0]!), ids)
-  }
-
-  unregister(ids: readonly string[]): void {
-    this.#ours.delete(nameOf(ids[0]!))
-  }
-
-  /** Returns the first id in `ours` that the peer is not known to lack. Throws `PROTOCOL_UNKNOWN` if there is none. */
-  choose(peer: PeerId, ours: readonly string[]): string {
-    const theirs = this.#theirs.get(peer)?.get(nameOf(ours[0]!))
-    if (theirs === undefined) return ours[0]!
-    const common = ours.find((id) => theirs.includes(id))
-    if (common !== undefined) return common
-    this.mismatch(peer, ours, theirs)
-    throw mismatchError(peer, ours, theirs)
-  }
-
-  /** Returns the error for an unsupported protocol id, listing the supported versions. */
-  refusal(id: string): RoostError {
-    const short = id.slice(0, ID_CHARS_MAX)
-    const spoken = this.#ours.get(nameOf(short)) ?? []
-    const beside = spoken.length === 0 ? '' : `; supported versions: ${spoken.join(', ')}`
-    return new RoostError('PROTOCOL_UNKNOWN', `unsupported protocol ${short}${beside}`, { data: { spoken } })
-  }
-
-  /**
-   * Records the versions listed in a peer's error, and returns whether a retry with another version may help. An empty
-   * list is not cached, because the peer may be about to start the protocol.
-   */
-  learn(peer: PeerId, id: string, refusal: RoostError): boolean {
-    const spoken = supportedIn(refusal, nameOf(id))
-    if (spoken === undefined || spoken.length === 0) return false
-    const protocols = this.#theirs.get(peer) ?? new Map<string, readonly string[]>()
-    if (protocols.size >= PROTOCOLS_COUNT_MAX && !protocols.has(nameOf(id))) return false
-    protocols.set(nameOf(id), spoken)
-    this.#theirs.set(peer, protocols)
-    return true
-  }
-
-  /** Drops a peer's cached versions, since it may be upgraded before it reconnects. */
-  forget(peer: PeerId): void {
-    this.#theirs.delete(peer)
   }
 
   /** Records a version mismatch with a peer. */
@@ -138,12 +78,4 @@ export function versionsText(ids: readonly string[]): string {
 
 function versionOf(id: string): number {
   return Number(id.slice(id.lastIndexOf('/') + 1))
-}
-
-/** Extracts and validates the list of supported versions in a peer's error. */
-function supportedIn({ code, data }: RoostError, name: string): readonly string[] | undefined {
-  const spoken = data?.['spoken']
-  if (code !== 'PROTOCOL_UNKNOWN' || !Array.isArray(spoken) || spoken.length > VERSIONS_COUNT_MAX) return undefined
-  const ids = spoken.filter((id): id is string => typeof id === 'string' && id.length <= ID_CHARS_MAX)
-  return ids.every((id) => nameOf(id) === name) ? ids : undefined
 }

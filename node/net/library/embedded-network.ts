@@ -5,7 +5,7 @@ import { ADDRESS_COUNT_MAX, BoundedMap, RoostError } from '../../../overlay/inde
 import type { CallEnv, CallWire, Log, PeerId, ProtocolHost } from '../../../overlay/index.ts'
 import { PeerScorer } from '../admission/index.ts'
 import { AddressChooser, bridgeRankOf, Counters, hostOf, isRelayed, outwardAddresses } from '../base/index.ts'
-import { SETUP_TIMEOUT_MS, Versions } from '../base/index.ts'
+import { SETUP_TIMEOUT_MS } from '../base/index.ts'
 import { parseAddress } from '../connections/index.ts'
 import { Driver } from '../messaging/index.ts'
 import { inTime, messageOf, type Reporter } from './callbacks.ts'
@@ -68,10 +68,6 @@ export class EmbeddedNetwork {
     this.driver = new Driver({
       ...shared,
       runtime,
-      versions: new Versions({
-        ...shared,
-        onMismatch: (mismatch) => this.log.warn({ mismatch }, 'no protocol version in common with a peer'),
-      }),
       peerName: (peer) => peer,
       open: (peer) => this.#open(peer),
       isHandshaking: (peer) =>

@@ -17,7 +17,7 @@ import type {
 import type { Log } from '../../../overlay/contract/index.ts'
 import { assert } from './assert.ts'
 import { after } from './timers.ts'
-import type { Counters, Versions } from '../base/index.ts'
+import { nameOf, type Counters } from '../base/index.ts'
 import {
   BODY_BYTES_MAX,
   decodeEnvelope,
@@ -30,7 +30,6 @@ import { RpcScope } from './rpc-scope.ts'
 import { protocolName } from '../admission/index.ts'
 import { Link, cancelled } from './link.ts'
 import { ProtocolRunner } from './protocol-runner.ts'
-import { callWithNegotiation, newestCallWire, translateMessage } from './translation.ts'
 
 /**
  * Implements `Env` and `CallEnv` on the real network, over one framed stream per peer. A frame's envelope is decoded
@@ -41,9 +40,8 @@ export const GRID_PROTOCOL = '/roost/grid/1'
 
 /** The maximum number of concurrent requests from one peer. Further ones get `BUSY`. */
 export const ANSWERS_OPEN_MAX = 256
-/** The maximum number of unsupported protocols that are reported to one peer, each at most once per `REFUSAL_MS`. */
-const REFUSALS_COUNT_MAX = 64
-const REFUSAL_MS = 10_000
+/** The maximum length of an unsupported protocol's id in an error message. */
+const ID_CHARS_MAX = 128
 
 export interface DriverDependencies {
   /** Returns a peer's name for error messages. */
@@ -51,7 +49,6 @@ export interface DriverDependencies {
   readonly runtime: Runtime
   readonly log: Log
   readonly counters: Counters
-  readonly versions: Versions
   /** Opens a grid stream to an admitted peer. Rejects with a `RoostError`. */
   readonly open: (peer: PeerId) => Promise<{ stream: Stream; connection: Connection }>
   /** Returns whether a peer has just responded to a dial. */
@@ -71,18 +68,12 @@ interface Channel {
 
 interface Peer {
   readonly link: Link
-  /** When each unsupported protocol was last reported to the peer. */
-  readonly refusedMs: Map<string, number>
   answersOpenCount: number
-  /** The newest unanswered request with each id. Earlier releases number their calls from 1 after each reconnection. */
-  readonly requests: Map<number, Envelope>
 }
 
 export class Driver {
   readonly #dependencies: DriverDependencies
   readonly #channels = new Map<string, Channel>()
-  /** The supported ids of each protocol, newest first, keyed by the newest. */
-  readonly #supported = new Map<string, readonly string[]>()
   readonly #peers = new Map<PeerId, Peer>()
   /** Avoids re-encoding a message that is sent to several peers. */
   readonly #sent = new LastEncoded()
@@ -135,15 +126,11 @@ export class Driver {
       counters,
       send,
     })
-    const { messageBytesMax } = wire
-    this.#addChannels(
-      [wire, ...(wire.older ?? [])].map(({ id, parse }) => ({
-        id,
-        messageBytesMax,
-        receive: (from, body) => runner.receive(from, this.#read(from, body, { id, messageBytesMax }, parse)),
-        stop: () => runner.stop(),
-      })),
-    )
+    this.#addChannel(wire.id, {
+      messageBytesMax: wire.messageBytesMax,
+      receive: (from, body) => runner.receive(from, this.#read(from, body, wire, wire.parse)),
+      stop: () => runner.stop(),
+    })
     try {
       runner.start()
     } catch (thrown) {
@@ -157,8 +144,8 @@ export class Driver {
     const { runtime } = this.#dependencies
     const scope = new RpcScope(runtime)
     const { messageBytesMax } = wire
-    const encodeReply = (reply: Plain | undefined): Uint8Array => {
-      const body = encode(reply)
+    const encodeReply = (reply: Reply): Uint8Array => {
+      const body = encode(reply as Plain)
       if (body.length > messageBytesMax)
         throw new RoostError(
           'MESSAGE_TOO_LARGE',
@@ -167,26 +154,21 @@ export class Driver {
         )
       return body
     }
-    const versions = [newestCallWire(wire), ...(wire.older ?? [])]
-    this.#addChannels(
-      versions.map(({ id, parseRequest, expressReply }) => ({
-        id,
-        messageBytesMax,
-        answer: async (from, body) => {
-          const request = this.#read(from, body, { id, messageBytesMax }, parseRequest)
-          return encodeReply(expressReply(await service.answer(from, request)))
-        },
-        stop: () => scope.stop(),
-      })),
-    )
+    this.#addChannel(wire.id, {
+      messageBytesMax,
+      answer: async (from, body) => {
+        const request = this.#read(from, body, wire, wire.parseRequest)
+        return encodeReply(await service.answer(from, request))
+      },
+      stop: () => scope.stop(),
+    })
     return scope.env<Request, Reply>(async (to, request, options) => {
-      const { id, reply: body } = await callWithNegotiation(
-        { to, request, versions, ...options },
-        { self: runtime.self, nowMs: () => runtime.nowMs, chosen: this.#dependencies.versions },
-        (version, payload, limits) => this.#call(to, { id: version, messageBytesMax }, payload, limits),
-      )
+      const body = await this.#call(to, wire, request as Plain, {
+        ...options,
+        timeoutMs: Math.max(1, options.timeoutMs),
+      })
       try {
-        return this.#read(to, body, { id, messageBytesMax }, versions.find((version) => version.id === id)!.parseReply)
+        return this.#read(to, body, wire, wire.parseReply)
       } catch (cause) {
         const error = asRoostError(cause)
         throw new RoostError(error.code, `invalid reply from ${this.#dependencies.peerName(to)}: ${error.message}`, {
@@ -198,14 +180,9 @@ export class Driver {
   }
 
   unmount(wireId: string): void {
-    const ids = this.#supported.get(wireId) ?? []
-    this.#supported.delete(wireId)
-    if (ids.length > 0) this.#dependencies.versions.unregister(ids)
-    for (const id of ids) {
-      const channel = this.#channels.get(id)
-      this.#channels.delete(id)
-      channel?.stop()
-    }
+    const channel = this.#channels.get(wireId)
+    this.#channels.delete(wireId)
+    channel?.stop()
   }
 
   /** Accepts a grid stream from an admitted peer. */
@@ -237,33 +214,25 @@ export class Driver {
 
   stop(): void {
     this.#isStopped = true
-    for (const wireId of [...this.#supported.keys()]) this.unmount(wireId)
+    for (const wireId of [...this.#channels.keys()]) this.unmount(wireId)
     const reason = new RoostError('CANCELLED', 'the node is stopping', { certain: false })
     for (const { link } of [...this.#peers.values()]) link.stop(reason)
     this.#peers.clear()
   }
 
-  /** Registers the channels for all versions of one protocol, newest first. */
-  #addChannels(channels: readonly (Channel & { readonly id: string })[]): void {
+  #addChannel(id: string, channel: Channel): void {
     assert(!this.#isStopped, 'the network is stopped')
-    for (const { id, messageBytesMax } of channels) {
-      assert(!this.#channels.has(id), `${id} is already mounted`)
-      assert(messageBytesMax <= BODY_BYTES_MAX, `${id} declares a message limit above ${BODY_BYTES_MAX} bytes`)
-    }
-    for (const channel of channels) this.#channels.set(channel.id, channel)
-    const ids = channels.map(({ id }) => id)
-    this.#supported.set(ids[0]!, ids)
-    this.#dependencies.versions.register(ids)
+    assert(!this.#channels.has(id), `${id} is already mounted`)
+    assert(channel.messageBytesMax <= BODY_BYTES_MAX, `${id} declares a message limit above ${BODY_BYTES_MAX} bytes`)
+    this.#channels.set(id, channel)
   }
 
   #send<Message>(to: PeerId, wire: Wire<Message>, message: Message): void {
     if (this.#isStopped) return
-    const chosen = translateMessage(this.#dependencies.versions, to, wire, message)
-    if (chosen === undefined) return this.#dependencies.counters.add('grid_unspoken_messages')
-    const body = this.#sent.encode(chosen.payload)
-    addTo(this.#sentBytes, chosen.id, body.length)
+    const body = this.#sent.encode(message as Plain)
+    addTo(this.#sentBytes, wire.id, body.length)
     const isSmall = body.length <= wire.messageBytesMax
-    const frame = { channel: chosen.id, kind: 'message', id: 0, body } as const
+    const frame = { channel: wire.id, kind: 'message', id: 0, body } as const
     if (isSmall && this.#peer(to).link.send(encodeEnvelope(frame))) return
     this.#dependencies.counters.add('grid_dropped_messages')
     if (!isSmall)
@@ -336,7 +305,7 @@ export class Driver {
       },
       onIdle: () => this.#forgetIfIdle(id, peer),
     })
-    const peer: Peer = { link, refusedMs: new Map(), answersOpenCount: 0, requests: new Map() }
+    const peer: Peer = { link, answersOpenCount: 0 }
     this.#peers.set(id, peer)
     return peer
   }
@@ -351,17 +320,15 @@ export class Driver {
     } catch {
       return this.#malformed(from, 'grid', 'unreadable')
     }
-    if (envelope.kind === 'message') this.#takeMessage(from, peer, envelope)
+    if (envelope.kind === 'message') this.#takeMessage(from, envelope)
     else if (envelope.kind === 'request') void this.#takeRequest(from, peer, envelope)
     else if (envelope.kind === 'reply') peer.link.settle(envelope.id, { body: envelope.body })
-    else if (envelope.id === MESSAGE_REFUSED_ID)
-      this.#dependencies.versions.learn(from, envelope.channel, decodeError(envelope.body))
     else peer.link.settle(envelope.id, { error: decodeError(envelope.body) })
   }
 
-  #takeMessage(from: PeerId, peer: Peer, { channel, body }: Envelope): void {
+  #takeMessage(from: PeerId, { channel, body }: Envelope): void {
     const mounted = this.#channels.get(channel)
-    if (mounted?.receive === undefined) return this.#refuseMessage(peer, channel)
+    if (mounted?.receive === undefined) return this.#dependencies.counters.add('grid_unknown_protocol_frames')
     try {
       mounted.receive(from, body)
     } catch (thrown) {
@@ -369,23 +336,8 @@ export class Driver {
     }
   }
 
-  /**
-   * Reports the supported versions to the sender of an unsupported message. Messages have no reply, so it would
-   * otherwise never find out.
-   */
-  #refuseMessage({ link, refusedMs }: Peer, channel: string): void {
-    const { counters, versions, runtime } = this.#dependencies
-    counters.add('grid_unknown_protocol_frames')
-    const lastMs = refusedMs.get(channel)
-    if (lastMs === undefined && refusedMs.size >= REFUSALS_COUNT_MAX) return
-    if (lastMs !== undefined && runtime.nowMs - lastMs < REFUSAL_MS) return
-    refusedMs.set(channel, runtime.nowMs)
-    const body = encodeError(versions.refusal(channel))
-    link.answer(encodeEnvelope({ channel, kind: 'error', id: MESSAGE_REFUSED_ID, body }))
-  }
-
-  async #takeRequest(from: PeerId, peer: Peer, request: Envelope): Promise<void> {
-    const [{ counters, log }, { channel, id, body }] = [this.#dependencies, request]
+  async #takeRequest(from: PeerId, peer: Peer, { channel, id, body }: Envelope): Promise<void> {
+    const { counters, log } = this.#dependencies
     if (peer.answersOpenCount >= ANSWERS_OPEN_MAX) {
       counters.add('grid_busy_answers')
       this.#penalize(from, 'grid', 'busy')
@@ -394,7 +346,6 @@ export class Driver {
       return
     }
     peer.answersOpenCount++
-    peer.requests.set(id, request)
     let answer: Pick<Envelope, 'kind' | 'body'>
     try {
       answer = { kind: 'reply', body: await this.#answered(from, channel, body) }
@@ -410,9 +361,8 @@ export class Driver {
       answer = { kind: 'error', body: encodeError(asRoostError(thrown)) }
     }
     peer.answersOpenCount--
-    const isAwaited = peer.requests.get(id) === request
-    if (isAwaited) peer.requests.delete(id)
-    if (isAwaited && !peer.link.answer(encodeEnvelope({ channel, id, ...answer }))) {
+    const isSent = peer.link.answer(encodeEnvelope({ channel, id, ...answer }))
+    if (!isSent) {
       counters.add('grid_dropped_answers')
       if (peer.link.waitingBytes > 0) this.#penalize(from, 'grid', 'unread')
     }
@@ -420,17 +370,17 @@ export class Driver {
   }
 
   #forgetIfIdle(id: PeerId, peer: Peer): void {
-    if (this.#peers.get(id) === peer && peer.link.isIdle && peer.answersOpenCount === 0) {
-      this.#peers.delete(id)
-      this.#dependencies.versions.forget(id)
-    }
+    if (this.#peers.get(id) === peer && peer.link.isIdle && peer.answersOpenCount === 0) this.#peers.delete(id)
   }
 
   async #answered(from: PeerId, wireId: string, body: Uint8Array): Promise<Uint8Array> {
     const channel = this.#channels.get(wireId)
     if (channel?.answer !== undefined) return await channel.answer(from, body)
     this.#dependencies.counters.add('grid_unknown_protocol_frames')
-    throw this.#dependencies.versions.refusal(wireId)
+    const id = wireId.slice(0, ID_CHARS_MAX)
+    const others = [...this.#channels.keys()].filter((other) => nameOf(other) === nameOf(id))
+    const supported = others.length === 0 ? '' : `; supported versions: ${others.join(', ')}`
+    throw new RoostError('PROTOCOL_UNKNOWN', `unsupported protocol ${id}${supported}`)
   }
 
   /** Decodes and parses a body. If it is invalid, counts that against the sender and throws a `RoostError`. */
@@ -461,9 +411,6 @@ export class Driver {
     if (peer !== runtime.self) penalize(peer, protocol, reason)
   }
 }
-
-/** The envelope id of an error that refers to a one-way message. No request uses this id. */
-const MESSAGE_REFUSED_ID = 0
 
 /** Service errors that count against the caller, because honest nodes rarely or never cause them. */
 const REFUSED_BY_SERVICE: Readonly<Partial<Record<ErrorCode, string>>> = {

@@ -112,23 +112,6 @@ describe('the stream to a peer', () => {
     expect(await replies).toEqual(Array.from({ length: 20 }, () => ({ text: 'new' })))
   })
 
-  test('drops a late reply if a caller of an earlier release uses its id again', async () => {
-    const host = await grid.add()
-    const [asked, held] = [[] as string[], Promise.withResolvers<void>()]
-    host.network.serve(questionWire, {
-      answer: async (_, { text }) => (asked.push(text), await held.promise, { text }),
-    })
-    const { stream } = await rogue(host)
-    let received = ''
-    stream.addEventListener('message', ({ data }) => (received += Buffer.from(data.subarray()).toString('latin1')))
-    for (const text of ['old-text', 'new-text'])
-      stream.send(frame(encodeEnvelope({ channel: questionWire.id, kind: 'request', id: 1, body: encode({ text }) })))
-    await until('both have arrived', () => asked.length === 2)
-    held.resolve()
-    await until('the reply has arrived', () => received.includes('new-text'))
-    expect(received).not.toContain('old-text')
-  })
-
   test('uses the latest addresses after the peer restarts on another port', async () => {
     const [left, right] = await grid.addConnected(2)
     const env = left!.network.serve(questionWire, echo)
