@@ -145,10 +145,7 @@ async function contextLayers(
 ): Promise<Layer[]> {
   const data = contextDataDir(context, sources.env)
   const own = await readFiles(files, true, sources)
-  const inherited = shared.map(({ plugins = {}, ui: _ui, ...layer }) => ({
-    ...layer,
-    plugins: plugins['xfs'] ? { ...plugins, xfs: { ...plugins['xfs'], port: 0 } } : plugins,
-  }))
+  const inherited = shared.map(({ ui: _ui, ...layer }) => layer)
   return [{ data }, ...own, { port: context.port ?? 0, 'api-port': 0, announce: [], connect: [] }, ...inherited]
 }
 

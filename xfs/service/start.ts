@@ -108,7 +108,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   }
   const reclaimer = new Reclaimer({ host, store, volumes, collector, excessBytes })
   const spaces = new StoreSpaces(pluginHost, () => measureStore(host, store, volumes))
-  const transport = startTransport({ host: pluginHost, store, check, reclaimer }, { port: portOf(pluginHost) })
+  const transport = startTransport({ host: pluginHost, store, check, reclaimer })
   const stores = new Stores(host)
   const parts = { host, objects: transport.objects, stores }
   const fileAccess = {
@@ -282,12 +282,6 @@ function sleeperOf(signal: AbortSignal): DataHost['sleep'] {
 function emptyCatalogsOf({ config: { 'empty-catalogs': count } }: Host): number | undefined {
   if (count === undefined || (typeof count === 'number' && Number.isInteger(count) && count >= 0)) return count
   throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.empty-catalogs must be a whole number, 0 or more')
-}
-
-/** Returns the separate port for object transfers, or 0 if they use only the peer port. */
-function portOf({ config: { port = 0 } }: Host): number {
-  if (Number.isInteger(port) && (port as number) >= 0 && (port as number) < 65_536) return port as number
-  throw new RoostError('CONFIG_MALFORMED', 'plugins.xfs.port must be a port number, or 0 for the peer port')
 }
 
 /**

@@ -12,7 +12,7 @@ interface Asked {
 
 /**
  * Marks requests as a batch by setting `hasNext` on all but the last. They are served concurrently and answered in
- * order. An older listener ignores the flag and serves them one by one, with the same results.
+ * order.
  */
 export function asBatch(requests: readonly Frame[]): Frame[] {
   const followed = requests

@@ -36,7 +36,7 @@ interface Channel {
 
 export interface ChannelsDependencies {
   readonly host: Pick<Host, 'isBlocked' | 'links' | 'nodes' | 'runtime'>
-  /** Asks a peer for the port and key of its listener. */
+  /** Asks a peer for a key to its listener. */
   readonly askInvitation: (peer: PeerId, signal: AbortSignal) => Promise<Invitation>
 }
 
@@ -152,15 +152,11 @@ export class Channels {
     if (invitation === undefined) return undefined
     const openedMs = host.runtime.nowMs
     const rank = (endpoint: ObjectEndpoint): number => Number(!isDeepStrictEqual(endpoint, channel.preferred))
-    const attempts = endpointsOf(host.nodes.get(peer)?.addresses ?? [], invitation)
+    const attempts = endpointsOf(host.nodes.get(peer)?.addresses ?? [])
       .sort((one, other) => rank(one) - rank(other))
       .map((endpoint) => async () => ({
         endpoint,
-        connection: await Connection.open(
-          endpoint.host,
-          { ...invitation, port: endpoint.port },
-          host.links?.meter(peer),
-        ),
+        connection: await Connection.open(endpoint, invitation, host.links?.meter(peer)),
       }))
     try {
       const { endpoint, connection } = await staggered(attempts, STAGGER_MS, (late) => late.connection.close())

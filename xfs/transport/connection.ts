@@ -4,6 +4,7 @@ import { RoostError } from '../../overlay/index.ts'
 import { SMALL_OBJECT_BYTES_MAX } from '../protocol/index.ts'
 import { asBatch } from './batch.ts'
 import { readHead, writeFrames, type Frame } from './frame.ts'
+import type { ObjectEndpoint } from './hosts.ts'
 import { SocketReader } from './socket-reader.ts'
 import type { Invitation } from './message.ts'
 import { TLS } from './parameters.ts'
@@ -23,7 +24,11 @@ export class Connection {
     this.#reader = reader
   }
 
-  static async open(host: string, { port, identity, key }: Invitation, meter?: LinkMeter): Promise<Connection> {
+  static async open(
+    { host, port }: ObjectEndpoint,
+    { identity, key }: Invitation,
+    meter?: LinkMeter,
+  ): Promise<Connection> {
     const reader = new SocketReader(() => socket.resume(), meter)
     // Read into one reused buffer. By default, TLS allocates a new one for every 16 KiB.
     const onread = {

@@ -1,5 +1,3 @@
-import type { Invitation } from './message.ts'
-
 /** Matches a plain TCP multiaddr such as `/ip4/10.0.0.7/tcp/4510/p2p/...`: no relay and no WebSocket. */
 const DIRECT = /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/(\d+)(?:\/p2p\/\w+)?$/
 
@@ -14,17 +12,11 @@ export interface ObjectEndpoint {
  * Returns where to reach a node's listener, best first. The peer port comes from the multiaddrs, because a router may
  * forward it from another number.
  */
-export function endpointsOf(
-  addresses: readonly string[],
-  { port, via }: Pick<Invitation, 'port' | 'via'>,
-): ObjectEndpoint[] {
-  const shared = addresses
+export function endpointsOf(addresses: readonly string[]): ObjectEndpoint[] {
+  return addresses
     .flatMap((address) => {
       const [, host, digits] = DIRECT.exec(address) ?? []
       return host === undefined ? [] : [{ host, port: Number(digits) }]
     })
     .slice(0, HOSTS_COUNT_MAX)
-  if (via === 'peer-port') return shared
-  const separate = [...new Set(shared.map(({ host }) => host))].map((host) => ({ host, port }))
-  return via === 'both-ports' ? [...separate, ...shared] : separate
 }

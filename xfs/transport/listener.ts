@@ -1,5 +1,4 @@
-import { once } from 'node:events'
-import { createServer as createTcpServer, type AddressInfo, type Server as TcpServer, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import type { Host } from '../../overlay/contract/index.ts'
 import { asRoostError, free, RoostError, Semaphore, type PeerId } from '../../overlay/index.ts'
@@ -31,10 +30,9 @@ export interface ListenerDependencies {
   readonly own: LocalObjects
 }
 
-/** Serves objects to other nodes over TLS, authenticated by pre-shared keys that were issued over libp2p. */
+/** Serves objects to other nodes over TLS on the peer port, authenticated by pre-shared keys that were issued over libp2p. */
 export class Listener {
   readonly #dependencies: ListenerDependencies
-  readonly #port: number
   readonly #keys: ConnectionKeys
   readonly #keyOf = new WeakMap<TLSSocket, ConnectionKey>()
   readonly #sockets = new Map<TLSSocket, PeerId>()
@@ -42,56 +40,29 @@ export class Listener {
   readonly #unwatch: (() => void) | undefined
   /** All TCP sockets, including those that are still in the TLS handshake. */
   readonly #accepted = new Set<Socket>()
-  readonly #separateServers: TcpServer[] = []
   #tls: Server | undefined
   #unshare: (() => void) | undefined
-  #listening: Promise<number> | undefined
 
-  /** Serves on the host's peer port, and also on `port` unless it is 0. A host without a peer port gets a loopback port. */
-  constructor(dependencies: ListenerDependencies, { port }: { readonly port: number }) {
+  constructor(dependencies: ListenerDependencies) {
     const { runtime } = dependencies.host
     this.#dependencies = dependencies
-    this.#port = port
     this.#keys = new ConnectionKeys(() => runtime.nowMs)
     this.#unwatch = dependencies.host.trust?.members?.watch(() => this.#disconnectRemoved())
   }
 
   /** Issues a connection key to a peer. The first call starts the server. */
-  async invite(peer: PeerId): Promise<Invitation> {
+  invite(peer: PeerId): Invitation {
     const { peerPort } = this.#dependencies.host
-    this.#unshare ??= peerPort?.serveTls((socket) => this.#accept(socket as Socket))
+    if (!peerPort?.endpoints().length) throw new RoostError('DENIED', 'this node accepts no direct connections')
+    this.#unshare ??= peerPort.serveTls((socket) => this.#accept(socket as Socket))
     const { identity, key } = this.#keys.issue(peer)
-    const [shared] = peerPort?.endpoints() ?? []
-    if (shared && [0, shared.port].includes(this.#port)) return { port: shared.port, via: 'peer-port', identity, key }
-    const port = await (this.#listening ??= this.#listenSeparately())
-    return { port, ...(shared && { via: 'both-ports' }), identity, key }
+    return { identity, key }
   }
 
-  async close(): Promise<void> {
+  close(): void {
     this.#unwatch?.()
     this.#unshare?.()
-    await this.#listening?.catch(() => undefined)
     for (const socket of [...this.#sockets.keys(), ...this.#accepted]) socket.destroy()
-    for (const server of this.#separateServers) server.close()
-  }
-
-  /** Listens on the same addresses as the peer port, and returns the port. */
-  async #listenSeparately(): Promise<number> {
-    let port = this.#port
-    try {
-      for (const { host } of this.#dependencies.host.peerPort?.endpoints() ?? [{ host: '127.0.0.1' }]) {
-        const server = createTcpServer({ noDelay: true }, (socket) => this.#accept(socket)).unref()
-        // A failed accept must not end the process. The server keeps listening.
-        this.#separateServers.push(server.on('error', () => {}))
-        await once(server.listen({ host, port, ipv6Only: host.includes(':') }), 'listening')
-        port = (server.address() as AddressInfo).port
-      }
-      return port
-    } catch (cause) {
-      for (const server of this.#separateServers.splice(0)) server.close()
-      this.#listening = undefined
-      throw new RoostError('PORT_TAKEN', `cannot listen for object transfers on port ${port}`, { cause })
-    }
   }
 
   #accept(socket: Socket): void {

@@ -52,21 +52,13 @@ function read(capability: string): Plain {
   }
 }
 
-/** The port and pre-shared key that a peer needs in order to connect to the listener. */
+/** The pre-shared key that a peer needs in order to connect to the listener. */
 export interface Invitation {
-  readonly port: number
-  /** Whether `port` is the peer port, or one in addition to it. The first release serves objects only on its own port. */
-  readonly via?: 'peer-port' | 'both-ports'
   readonly identity: string
   readonly key: Uint8Array
 }
 
-const invitationShape = shape.record({
-  port: shape.integer(1, 65_535),
-  via: shape.optional(shape.oneOf('peer-port', 'both-ports')),
-  identity: shape.text(64),
-  key: shape.text(64),
-})
+const invitationShape = shape.record({ identity: shape.text(64), key: shape.text(64) })
 
 export function writeInvitation({ key, ...rest }: Invitation): shape.ShapeOf<typeof invitationShape> {
   return { ...rest, key: Buffer.from(key).toString('base64url') }

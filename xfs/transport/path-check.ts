@@ -20,22 +20,15 @@ async function checkPath({ id, name: peer, addresses }: NodeInfo, routes: PeerRo
   // A node that does not answer may not run this plugin.
   const invitation = await routes.invitation(id, AbortSignal.timeout(INVITATION_MS)).catch(() => undefined)
   if (invitation === undefined) return []
-  const { via } = invitation
-  const endpoints = endpointsOf(addresses, invitation)
+  const endpoints = endpointsOf(addresses)
   const attempts = await Promise.allSettled(
-    endpoints.map(async ({ host, port }) => (await Connection.open(host, { ...invitation, port })).close()),
+    endpoints.map(async (endpoint) => (await Connection.open(endpoint, invitation)).close()),
   )
   const open = endpoints.find((_, index) => attempts[index]?.status === 'fulfilled')
   const name = 'files'
-  if (open && (via === 'peer-port' || open.port === invitation.port))
-    return [{ name, state: 'ok', detail: `${peer}: direct, on port ${open.port}` }]
+  if (open) return [{ name, state: 'ok', detail: `${peer}: direct, on port ${open.port}` }]
   const problem = endpoints[0] ? `port ${endpoints[0].port} is blocked` : 'no direct TCP address'
-  const effect = open ? `transfers use port ${open.port}` : 'transfers share the peer connection, which is slower'
-  const hint =
-    via === undefined
-      ? `upgrade roost on ${peer}, so that it needs only one port`
-      : open
-        ? `open that port, or remove plugins.xfs.port on ${peer}`
-        : 'for faster transfers, allow TCP connections from this machine to the peer ports of those nodes'
-  return [{ name, state: 'warning', detail: `${peer}: ${problem}; ${effect}`, hint }]
+  const detail = `${peer}: ${problem}; transfers share the peer connection, which is slower`
+  const hint = 'for faster transfers, allow TCP connections from this machine to the peer ports of those nodes'
+  return [{ name, state: 'warning', detail, hint }]
 }

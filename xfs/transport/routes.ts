@@ -24,10 +24,10 @@ export const OBJECT_ROUTES: RouteTable = {
 /** Creates the routes that issue keys for the listener, and that serve objects to nodes that cannot reach it. */
 export function objectRoutes({ self, own, listener }: RoutesDependencies): Hono<RouteBindings> {
   const app = new Hono<RouteBindings>()
-  app.post('/objects/invitation', async (context) => {
+  app.post('/objects/invitation', (context) => {
     const { peer } = context.env.caller
     if (peer === undefined) throw new RoostError('DENIED', 'only other nodes can open object connections')
-    return context.json(writeInvitation(await listener.invite(peer)))
+    return context.json(writeInvitation(listener.invite(peer)))
   })
   app.on(['GET', 'PUT'], '/objects/:volume/:hash', async (context) => {
     const { method, raw } = context.req

@@ -34,22 +34,22 @@ export interface Transport {
   close(): Promise<void>
 }
 
-/** Starts exchanging objects with other nodes. `port` is a port to listen on besides the peer port, or 0. */
-export function startTransport(dependencies: TransportDependencies, { port = 0 } = {}): Transport {
+/** Starts exchanging objects with other nodes. */
+export function startTransport(dependencies: TransportDependencies): Transport {
   const { host } = dependencies
   const routes = new PeerRoutes(host)
   const channels = new Channels({ host, askInvitation: (peer, signal) => routes.invitation(peer, signal) })
   const ask = createRequestSender({ host, channels, routes })
   const objectHost = { self: host.self, runtime: host.runtime, hash: objectHash }
   const own = new LocalObjects({ ...dependencies, host: objectHost, ask })
-  const listener = new Listener({ host, own }, { port })
+  const listener = new Listener({ host, own })
   return {
     objects: new GridObjects({ host: objectHost, own, ask }),
     routes: objectRoutes({ self: host.self, own, listener }),
     checkPaths: async () => (await import('./path-check.ts')).checkPaths(host, routes),
     async close() {
       channels.close()
-      await listener.close()
+      listener.close()
     },
   }
 }

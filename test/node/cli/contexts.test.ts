@@ -52,7 +52,7 @@ test.each([
 test("a context shares the user's settings, except those that two daemons cannot share", async () => {
   const env = home({
     '.config/roost/config.yaml':
-      '{ data: /srv/roost, port: 9000, api-port: 9001, announce: a.example:1, name: pc, plugins: { xfs: { port: 9002, store: 0 } } }',
+      '{ data: /srv/roost, port: 9000, api-port: 9001, announce: a.example:1, name: pc, plugins: { xfs: { store: 0 } } }',
     [`${CLUB}/config.yaml`]: 'labels: { Site: lyon }',
   })
   const load = (flags: object): Promise<unknown> =>
@@ -65,7 +65,7 @@ test("a context shares the user's settings, except those that two daemons cannot
     announce: [],
     name: 'pc',
     labels: { Site: 'lyon' },
-    plugins: { xfs: { port: 0, store: 0 } },
+    plugins: { xfs: { store: 0 } },
   }
   expect([await load({}), await load({ data: dataDir })]).toMatchObject([club, club])
   expect(await load({ context: 'default' })).toMatchObject({ dataDir: '/srv/roost', port: 9000, apiPort: 9001 })

@@ -98,7 +98,7 @@ describe.skipIf(whyNot !== undefined)('a grid', { timeout: 240_000 }, () => {
     expect((await laptop.run('net', 'connect', `${origin}/plain`)).stderr).toContain('must pass on the Upgrade')
   })
 
-  test('needs one open port, also through an HTTP proxy, and reports a blocked second one', async () => {
+  test('needs one open port, also through an HTTP proxy, and ignores plugins.xfs.port', async () => {
     const { internet } = grid
     const [oneHost, twoHost, officeHost] = [internet.publicHost(), internet.publicHost(), internet.hiddenHost()]
     const [one, two] = [
@@ -113,7 +113,7 @@ describe.skipIf(whyNot !== undefined)('a grid', { timeout: 240_000 }, () => {
     for (const here of [one, two]) await untilFinds(here, 2)
     await expectFileMoves(one, 'data', 2)
     await untilReports(two, 'one: direct, on port 7667')
-    await untilReports(one, 'two: port 7668 is blocked; transfers use port 7667')
+    await untilReports(one, 'two: direct, on port 7667')
     const listening = (host: TestHost): string[] =>
       runOn(host, 'ss', '-Hltn')
         .match(/\S+:\d+/g)!
@@ -122,9 +122,7 @@ describe.skipIf(whyNot !== undefined)('a grid', { timeout: 240_000 }, () => {
     // `net check` has opened a port for a few seconds, to test whether jobs could connect.
     const soon = { timeout: 30_000 }
     await expect.poll(() => listening(oneHost), soon).toEqual(['0.0.0.0:7667', '[::]:7667'])
-    await expect
-      .poll(() => listening(twoHost), soon)
-      .toEqual([`${addressOf(twoHost)}:7667`, `${addressOf(twoHost)}:7668`])
+    await expect.poll(() => listening(twoHost), soon).toEqual([`${addressOf(twoHost)}:7667`])
 
     internet.allowOnly(officeHost, 'output', 8888)
     const tinyproxy = await startTinyproxy(oneHost, one.home, 7667)

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import type { AddressInfo } from 'node:net'
+import { createServer as createTcpServer, type AddressInfo } from 'node:net'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { seededRng } from '../../../overlay/index.ts'
@@ -9,10 +9,9 @@ import { createRuntime, generateKey } from '../../../node/keys/index.ts'
 import { OBJECT_BYTES_MAX, LocalObjects, SMALL_OBJECT_BYTES_MAX, type ObjectName } from '../../../xfs/protocol/index.ts'
 import { objectHash, type ObjectStore } from '../../../xfs/store/index.ts'
 import { Connection } from '../../../xfs/transport/connection.ts'
-import { readHead, writeFrames, type Frame } from '../../../xfs/transport/frame.ts'
-import { SocketReader } from '../../../xfs/transport/socket-reader.ts'
+import type { Frame } from '../../../xfs/transport/frame.ts'
 import { Listener } from '../../../xfs/transport/listener.ts'
-import { parseRequest, writeRequest, type Invitation } from '../../../xfs/transport/message.ts'
+import { writeRequest, type Invitation } from '../../../xfs/transport/message.ts'
 import { PUTS_COUNT_MAX, TLS } from '../../../xfs/transport/parameters.ts'
 
 const runtime = createRuntime(generateKey())
@@ -22,21 +21,29 @@ const name: ObjectName = { volume: 'home', hash: objectHash(object) }
 const request = { head: writeRequest({ method: 'get', name, capability: Buffer.of() }), body: new Uint8Array() }
 const never = new AbortController().signal
 
+const peerPort = createTcpServer()
+const endpoint = { host: '127.0.0.1', port: 0 }
 let listener: Listener
 
-beforeAll(() => {
+beforeAll(async () => {
+  await once(peerPort.listen(0, endpoint.host), 'listening')
+  endpoint.port = (peerPort.address() as AddressInfo).port
   const store = { get: async () => object, put: async () => undefined } as unknown as ObjectStore
   const own = new LocalObjects({ host, store, check: () => undefined })
-  listener = new Listener({ host, own }, { port: 0 })
+  const serveTls = (accept: (socket: object) => void): (() => void) => {
+    peerPort.on('connection', accept)
+    return () => void peerPort.close()
+  }
+  listener = new Listener({ host: { ...host, peerPort: { endpoints: () => [endpoint], serveTls } }, own })
 })
 
 afterAll(() => listener.close())
 
 describe('a listener', () => {
   it('rejects connections without a key that it issued', async () => {
-    const invitation = await listener.invite('somebody')
+    const invitation = listener.invite('somebody')
     for (const wrong of [{ key: randomBytes(32) }, { identity: 'somebody' }])
-      await expect(Connection.open('127.0.0.1', { ...invitation, ...wrong })).rejects.toThrow()
+      await expect(Connection.open(endpoint, { ...invitation, ...wrong })).rejects.toThrow()
     await expectServed(invitation)
   })
 
@@ -62,14 +69,14 @@ describe('a listener', () => {
     const half = JSON.stringify({ ...request.head, method: 'put' })
     for (let round = 0; round < 40; round++)
       bad.push(Buffer.concat([lengths(half.length, OBJECT_BYTES_MAX), Buffer.from(half), Buffer.alloc(1_000)]))
-    for (const [index, bytes] of bad.entries()) await sendAndEnd(await listener.invite(`peer ${index % 7}`), bytes)
-    await expectServed(await listener.invite('somebody'))
+    for (const [index, bytes] of bad.entries()) await sendAndEnd(listener.invite(`peer ${index % 7}`), bytes)
+    await expectServed(listener.invite('somebody'))
   })
 
   it('rejects a batch that would need more memory than one object', async () => {
     const put = (bytesCount: number) => ({ head: { ...request.head, method: 'put' }, body: Buffer.alloc(bytesCount) })
     const ask = async (...batch: Frame[]): Promise<Frame[]> => {
-      const connection = await Connection.open('127.0.0.1', await listener.invite('somebody'))
+      const connection = await Connection.open(endpoint, listener.invite('somebody'))
       return connection.ask(batch, never).finally(() => connection.close())
     }
     const full = Array.from({ length: PUTS_COUNT_MAX }, () => put(SMALL_OBJECT_BYTES_MAX))
@@ -79,7 +86,7 @@ describe('a listener', () => {
   })
 
   it('keeps serving others while one peer stops reading', async () => {
-    const greedy = await listener.invite('greedy')
+    const greedy = listener.invite('greedy')
     const frame = JSON.stringify(request.head)
     const sockets = await Promise.all(
       Array.from({ length: 20 }, async () => {
@@ -90,7 +97,7 @@ describe('a listener', () => {
         return socket
       }),
     )
-    await expectServed(await listener.invite('somebody'))
+    await expectServed(listener.invite('somebody'))
     for (const socket of sockets) socket.destroy()
   })
 })
@@ -103,22 +110,6 @@ it('reports a connection that closes in the middle of an object', async () => {
   expect(connection.isOpen).toBe(false)
 })
 
-it('batches work with an older store that answers each request before reading the next', async () => {
-  const connection = await connectionTo(async (socket) => {
-    const reader = new SocketReader(() => socket.resume())
-    socket.on('data', (bytes: Buffer) => reader.take(bytes) || socket.pause())
-    for (;;) {
-      const { head, bodyBytes } = await readHead(reader)
-      await reader.fill(Buffer.alloc(bodyBytes))
-      await writeFrames(socket, [{ head: null, body: Buffer.from(parseRequest(head).name.hash) }])
-    }
-  })
-  const bodies = Array.from({ length: PUTS_COUNT_MAX }, () => randomBytes(SMALL_OBJECT_BYTES_MAX))
-  const puts = bodies.map((body) => ({ head: { ...request.head, method: 'put', hash: objectHash(body) }, body }))
-  const answers = await connection.ask(puts, never)
-  expect(answers.map(({ body }) => body.toString())).toEqual(bodies.map(objectHash))
-})
-
 /** Connects to a custom server that runs until the test ends. */
 async function connectionTo(serve: (socket: TLSSocket) => unknown): Promise<Connection> {
   const key = randomBytes(32)
@@ -127,7 +118,7 @@ async function connectionTo(serve: (socket: TLSSocket) => unknown): Promise<Conn
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const { port } = server.address() as AddressInfo
-  const connection = await Connection.open('127.0.0.1', { port, identity: 'x', key })
+  const connection = await Connection.open({ ...endpoint, port }, { identity: 'x', key })
   onTestFinished(() => {
     connection.close()
     server.close()
@@ -136,17 +127,16 @@ async function connectionTo(serve: (socket: TLSSocket) => unknown): Promise<Conn
 }
 
 async function expectServed(invitation: Invitation): Promise<void> {
-  const connection = await Connection.open('127.0.0.1', invitation)
+  const connection = await Connection.open(endpoint, invitation)
   for (let round = 0; round < 2; round++)
     expect(Buffer.compare((await connection.ask([request], never))[0]!.body, object)).toBe(0)
   connection.close()
 }
 
-async function open({ port, identity, key }: Invitation): Promise<TLSSocket> {
+async function open({ identity, key }: Invitation): Promise<TLSSocket> {
   const socket = connect({
     ...TLS,
-    port,
-    host: '127.0.0.1',
+    ...endpoint,
     pskCallback: () => ({ psk: key, identity }),
     checkServerIdentity: () => undefined,
   })

@@ -66,12 +66,11 @@ test.each(['127.0.0.1', '0.0.0.0', '::1', '::ffff:127.0.0.1', '0:0:0:0:0:0:0:1',
   },
 )
 
-test("object connections use a forwarded peer port, or a released node's own port", () => {
+test('object connections use a forwarded peer port', () => {
   const addresses = [
     '/dns/web/tcp/443/tls/ws/p2p/a',
     '/dns/relay/tcp/1/p2p/b/p2p-circuit/p2p/a',
     '/dns/nat/tcp/17667/p2p/a',
   ]
-  expect(endpointsOf(addresses, { port: 7667, via: 'peer-port' })).toEqual([{ host: 'nat', port: 17_667 }])
-  expect(endpointsOf(addresses, { port: 9 })).toEqual([{ host: 'nat', port: 9 }])
+  expect(endpointsOf(addresses)).toEqual([{ host: 'nat', port: 17_667 }])
 })
