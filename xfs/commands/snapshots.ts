@@ -56,7 +56,6 @@ export async function scheduleSnapshots(
   if ((options.every ?? options.keep) !== undefined) {
     const wanted = changedSchedule(schedule, options)
     schedule = (await grid.send<VolumeReport>(volume, 'PATCH', `/volumes/${volume}`, { schedule: wanted })).schedule
-    if (wanted && !schedule) throw new RoostError('CATALOG_OUTDATED', 'this daemon is too old to schedule snapshots')
   }
   context.output.document({ volume, schedule: schedule ?? null })
   context.output.line(

@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { asRoostError, loadMemberNames } from '../../overlay/index.ts'
+import { loadMemberNames } from '../../overlay/index.ts'
 import type { SpaceList, StoreList, VolumeReport } from '../service/index.ts'
 import { GridFiles } from './grid-files.ts'
 import { loadNodeNames } from './node-names.ts'
@@ -13,7 +13,7 @@ export async function showSpace(context: CommandContext): Promise<void> {
   const [listing, { stores, fullStores }, { space }] = await Promise.all([
     grid.volumes(),
     grid.get<StoreList>('/stores'),
-    listSpace(grid),
+    grid.get<SpaceList>('/stores/space'),
   ])
   const volumes = await Promise.all(reachableVolumes(listing).map((name) => grid.get<VolumeReport>(`/volumes/${name}`)))
   output.document({ ...listing, volumes, stores, fullStores, space })
@@ -54,18 +54,9 @@ export async function showSpace(context: CommandContext): Promise<void> {
   }).filter(({ free, used }) => free !== 'draining' || used !== sizeText(0))
   output.table(storeRows, ['store', 'free', 'zone', 'used', 'live', 'snapshots', 'trash', 'garbage'])
   if (storeRows.some(({ garbage }) => garbage === '?'))
-    output.progress('? means that the store or one of its volumes did not answer, or runs a release before 0.4')
+    output.progress('? means that the store or one of its volumes did not answer')
   if (fullStores) output.progress('a full store frees the space of deleted files as soon as a write needs it')
   reportUnreachable(output, listing)
-}
-
-async function listSpace(grid: GridFiles): Promise<SpaceList> {
-  try {
-    return await grid.get('/stores/space')
-  } catch (thrown) {
-    if (asRoostError(thrown).code === 'ROUTE_NOT_FOUND') return { space: [] }
-    throw thrown
-  }
 }
 
 function knownSize(bytes: number | undefined): string {

@@ -42,9 +42,6 @@ export async function makeVolume(context: CommandContext, name: string, options:
       isShared: options.shared,
     })
   const volume = await (options.encrypted ? withNewKey(context, name, make) : make())
-  requirePlacement(volume, options)
-  requireTrash(volume, options)
-  requireOffline(volume, options)
   const { copiesCount } = volume
   context.output.document(volume)
   context.output.line(`created volume ${name}: ${policyText(volume)}`)
@@ -75,9 +72,6 @@ export async function policy(context: CommandContext, name: string, options: Pol
   const volume = await (isChanged
     ? grid.send<VolumeReport>(name, 'PATCH', `/volumes/${name}`, wanted)
     : grid.get<VolumeReport>(`/volumes/${name}`))
-  requirePlacement(volume, options)
-  requireTrash(volume, options)
-  requireOffline(volume, options)
   context.output.document(volume)
   context.output.line(`${name}: ${policyText(volume)}`)
   if (volume.trashMs) context.output.line(`removed and overwritten files are kept for ${durationText(volume.trashMs)}`)
@@ -138,36 +132,6 @@ function policyOf({ copies, quorum, quota, consistency, stripe, spare, trash, wh
     ...(where !== undefined && { where }),
     ...(offline !== undefined && { allowsOffline: offline }),
   }
-}
-
-/** Throws if the daemon has ignored `--where`, as older ones do. */
-function requirePlacement(volume: VolumeReport, { where }: PolicyOptions): void {
-  if (!where || volume.where !== undefined) return
-  throw new RoostError(
-    'CATALOG_OUTDATED',
-    `volume ${volume.name} may use any machine: the daemon is too old for --where`,
-    {
-      hint: `upgrade and restart the daemon, then run \`roost fs policy ${volume.name} --where EXPR\``,
-    },
-  )
-}
-
-function requireTrash({ name, trashMs }: VolumeReport, { trash = 'off' }: PolicyOptions): void {
-  if (trash !== 'off' && trashMs === undefined)
-    throw new RoostError(
-      'CATALOG_OUTDATED',
-      `volume ${name} has no trash, because a node runs an older roost version`,
-      {
-        hint: `upgrade the nodes that \`roost doctor\` lists, and run \`roost fs policy ${name} --trash ${trash}\``,
-      },
-    )
-}
-
-function requireOffline({ name, allowsOffline }: VolumeReport, { offline }: PolicyOptions): void {
-  if (offline && !allowsOffline)
-    throw new RoostError('CATALOG_OUTDATED', `volume ${name} needs a quorum: the daemon is too old for --offline`, {
-      hint: `upgrade and restart the daemon, then run \`roost fs policy ${name} --offline\``,
-    })
 }
 
 function requireWithin(option: string, count: number | undefined, [least, most]: readonly [number, number]): void {

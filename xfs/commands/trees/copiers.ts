@@ -20,7 +20,6 @@ const LIMITED_CONCURRENCY = 4
 export function upload(from: LocalTree, to: VolumeTree, tally: Tally, { readsBack = false } = {}): FileCopier {
   const parcels = new ParcelledUploads(to, tally)
   const slots = new RequestSlots(tally.limit ? LIMITED_CONCURRENCY : UPLOAD_CONCURRENCY)
-  let canPace: Promise<boolean> | undefined
   const copyAlone = async (source: TreeEntry, path: string, mode: number): Promise<TreeEntry> => {
     if (source.sizeBytes <= READ_BYTES) {
       const bytes = await readLocal(source.path, () => readFileSync(source.path))
@@ -36,7 +35,7 @@ export function upload(from: LocalTree, to: VolumeTree, tally: Tally, { readsBac
       return tally.written(await to.write(path, bytes, { ...source, mode }, bytesPerS).finally(() => file.destroy()))
     }
     // Only the daemon knows what an interrupted attempt has left on the stores.
-    return tally.limit?.canLend && (await (canPace ??= to.canPace())) ? tally.limit.lend(send) : send()
+    return tally.limit?.canLend ? tally.limit.lend(send) : send()
   }
   return {
     from,

@@ -117,10 +117,6 @@ export class Download implements FileCopier {
       const asked = { path, ifVersion: version, file, identity: `${dev}:${ino}` }
       return (await grid.send<{ isDelivered: boolean }>(volume, 'POST', `/volumes/${volume}/deliveries`, asked))
         .isDelivered
-    } catch (thrown) {
-      // Older daemons do not have this route.
-      if (asRoostError(thrown).code === 'ROUTE_NOT_FOUND') return false
-      throw thrown
     } finally {
       clearInterval(poller)
       pollSize()

@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs'
-import { asRoostError, errorFromRecord } from '../../../overlay/index.ts'
+import { errorFromRecord } from '../../../overlay/index.ts'
 import {
   Failures,
   TreeCopy,
@@ -79,10 +79,6 @@ function allocatedBytes({ path, sizeBytes }: TreeEntry): number {
 async function requireRoom({ grid, volume }: VolumeTree, { sizeBytes, dataBytes }: Growth): Promise<void> {
   if (sizeBytes <= 0) return
   const route = `/volumes/${volume}/room?sizeBytes=${sizeBytes}&dataBytes=${Math.max(0, dataBytes)}`
-  const { refusal } = await grid.send<Writable>(volume, 'GET', route).catch((thrown: unknown): Writable => {
-    // An older daemon finds out as it goes.
-    if (asRoostError(thrown).code === 'ROUTE_NOT_FOUND') return {}
-    throw thrown
-  })
+  const { refusal } = await grid.send<Writable>(volume, 'GET', route)
   if (refusal) throw errorFromRecord(refusal)
 }

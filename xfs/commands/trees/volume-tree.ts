@@ -22,9 +22,6 @@ import type {
 } from '../../service/index.ts'
 import { GridFiles, type FilesContext } from '../grid-files.ts'
 
-/** The errors with which an older daemon or catalog rejects a request that it does not know. */
-const UNSUPPORTED: ReadonlySet<string> = new Set(['ROUTE_NOT_FOUND', 'MESSAGE_MALFORMED'])
-
 export type Bytes = AsyncIterable<Uint8Array> | Uint8Array<ArrayBuffer>
 
 /** A volume, accessed through the daemon. */
@@ -34,9 +31,6 @@ export class VolumeTree implements Tree {
   readonly #context: FilesContext
   #report: Promise<VolumeReport> | undefined
   #key: Promise<Uint8Array | undefined> | undefined
-  #hasSubtrees = true
-  #hasBatchedReads = true
-  #hasParcels = true
   /** With two batches under way, the daemon reads one while this process writes the other. */
   readonly #smallReads = new Batches({
     run: (files: readonly object[]) => this.#readBatch(files),
@@ -86,7 +80,7 @@ export class VolumeTree implements Tree {
     until = sizeBytes,
   ): Promise<AsyncIterable<Uint8Array> | Iterable<Uint8Array>> {
     if (from >= until) return []
-    if (sizeBytes <= SMALL_OBJECT_BYTES_MAX && this.#hasBatchedReads) {
+    if (sizeBytes <= SMALL_OBJECT_BYTES_MAX) {
       const contents = await this.#smallReads.add({ path, version })
       if (contents !== null) return [Buffer.from(contents, 'base64').subarray(from, until)]
     }
@@ -110,11 +104,6 @@ export class VolumeTree implements Tree {
     return toTreeEntry(path, { ...entry, name: posix.basename(path) })
   }
 
-  /** Whether the daemon obeys the rate in `write`, which came with the route `room`. */
-  async canPace(): Promise<boolean> {
-    return (await this.#send('GET', 'room', {}).catch(ifUnsupported)) !== undefined
-  }
-
   /** Writes small files together. A file without a `mode` in the result must be written by itself. */
   async writeParcel(files: readonly SmallFile[]): Promise<WrittenFiles['files']> {
     const encoded = files.map(({ bytes, mode, ...file }) => ({
@@ -122,11 +111,7 @@ export class VolumeTree implements Tree {
       mode: mode & 0o777,
       contents: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64'),
     }))
-    const reply =
-      this.#hasParcels && (await this.#send<WrittenFiles>('POST', 'files', {}, { files: encoded }).catch(ifUnsupported))
-    if (reply) return reply.files
-    this.#hasParcels = false
-    return files.map(() => ({}))
+    return (await this.#send<WrittenFiles>('POST', 'files', {}, { files: encoded })).files
   }
 
   /** Copies a file within the volume by sharing its data. */
@@ -189,12 +174,7 @@ export class VolumeTree implements Tree {
   }
 
   async setMetadata({ path, type }: Pick<TreeEntry, 'path' | 'type'>, metadata: FileMetadata): Promise<void> {
-    try {
-      await this.#send('PUT', 'metadata', { path, isLink: String(type === 'link') }, metadata)
-    } catch (thrown) {
-      if (asRoostError(thrown).code !== 'ROUTE_NOT_FOUND' || metadata.extended) throw thrown
-      if (type !== 'link') await this.grid.change(this.volume, { type: 'set', path, ...metadata })
-    }
+    await this.#send('PUT', 'metadata', { path, isLink: String(type === 'link') }, metadata)
   }
 
   modeFor({ mode }: Pick<TreeEntry, 'mode'>, existing?: TreeEntry): number {
@@ -232,33 +212,19 @@ export class VolumeTree implements Tree {
   }
 
   async #readBatch(files: readonly object[]): Promise<(string | null)[]> {
-    const reply = await this.#send<{ contents: (string | null)[] }>('POST', 'contents', {}, { files }).catch(
-      ifUnsupported,
-    )
-    this.#hasBatchedReads = reply !== undefined
-    return reply?.contents ?? files.map(() => null)
+    return (await this.#send<{ contents: (string | null)[] }>('POST', 'contents', {}, { files })).contents
   }
 
   async #lookup(path: string, isLink: boolean): Promise<SubtreeEntry> {
     const entry = { ...(await this.grid.lookup({ volume: this.volume, path }, { isLink })), name: posix.basename(path) }
     if (!entry.attributes) return entry
-    // That reply has attributes as text, which is all that an older daemon can store.
-    const exact = await this.#send<FileMetadata>('GET', 'metadata', { path, isLink: String(isLink) }).catch(
-      ifUnsupported,
-    )
-    const encoded = Object.entries(entry.attributes).map(([name, text]) => [name, Buffer.from(text).toString('base64')])
-    return { ...entry, attributes: exact?.extended?.attributes ?? Object.fromEntries(encoded) }
+    // That reply has attributes as text, which loses other bytes.
+    const exact = await this.#send<FileMetadata>('GET', 'metadata', { path, isLink: String(isLink) })
+    return { ...entry, attributes: exact.extended?.attributes ?? {} }
   }
 
-  async #page(path: string, after: string): Promise<Subtree> {
-    const page =
-      this.#hasSubtrees && (await this.#send<Subtree>('GET', 'subtree', { path, after }).catch(ifUnsupported))
-    if (page) return page
-    this.#hasSubtrees = false
-    const listed = await this.#send<{ entries: SubtreeEntry[]; isWhole: boolean }>('GET', 'entries', { path, after })
-    const entries: SubtreeEntry[] = []
-    for (const { name } of listed.entries) entries.push(await this.#lookup(below(path, safeName(name)), true))
-    return { entries, isComplete: listed.isWhole }
+  #page(path: string, after: string): Promise<Subtree> {
+    return this.#send('GET', 'subtree', { path, after })
   }
 
   async #create(path: string, change: FileChange): Promise<TreeEntry> {
@@ -274,9 +240,4 @@ export class VolumeTree implements Tree {
 
 function toTreeEntry(path: string, entry: SubtreeEntry): TreeEntry {
   return { ...entry, path }
-}
-
-function ifUnsupported(thrown: unknown): undefined {
-  if (!UNSUPPORTED.has(asRoostError(thrown).code)) throw thrown
-  return undefined
 }

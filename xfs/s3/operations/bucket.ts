@@ -125,22 +125,9 @@ export class Bucket {
     return { ...note, ...(fitting && { parts: fitting }) }
   }
 
-  /** Commits the request's key. With a replica that is too old, its parts are not recorded, and its mode is set later. */
+  /** Commits the request's key. */
   async put(fields: Put): Promise<Entry> {
-    const { key } = this.#call
-    try {
-      return (await this.volume.execute('entry', { type: 'put-key', key, ...fields })).entry
-    } catch (thrown) {
-      if (asRoostError(thrown).code !== 'CATALOG_OUTDATED') throw thrown
-      const [{ mode, ...rest }, { parts, ...note }] = [fields, fields.note]
-      if (mode === undefined && parts === undefined) throw thrown
-      if (mode === undefined) return this.put({ ...rest, note })
-      const isNew = (await this.find(key)) === undefined
-      const entry = await this.put(rest)
-      if (isNew)
-        await this.volume.execute('entry', { type: 'set', place: { path: `/${key}` }, mode: entry.mode & mode })
-      return entry
-    }
+    return (await this.volume.execute('entry', { type: 'put-key', key: this.#call.key, ...fields })).entry
   }
 
   /** Writes the request's key together with others. Returns false if it must be stored and committed by itself. */

@@ -73,7 +73,6 @@ const BY_CODE: Partial<Record<ErrorCode, S3Code>> = {
   ENOSPC: 'QuotaExceeded',
   BUSY: 'SlowDown',
   CANCELLED: 'ServiceUnavailable',
-  CATALOG_OUTDATED: 'NotImplemented',
 }
 
 const BY_EXIT: Readonly<Record<number, S3Code>> = {
@@ -88,9 +87,6 @@ const BY_EXIT: Readonly<Record<number, S3Code>> = {
 export function asS3Error(thrown: unknown): S3Error {
   if (thrown instanceof S3Error) return thrown
   const { code, exitCode, message, hint } = asRoostError(thrown)
-  // A catalog from before format 3 rejects queries about keys as malformed. Its errors carry no data.
-  if (code === 'MESSAGE_MALFORMED' && message.includes('.type: expected'))
-    return new S3Error('NotImplemented', "the volume's catalog is on a node with an older roost; upgrade that node")
   // The hints of other POSIX errors than a refusal are about the flags of `roost fs`.
   const text = /^E[A-Z]+$/.test(code) && code !== 'EACCES' ? message : `${message}; ${hint}`
   return new S3Error(BY_CODE[code] ?? BY_EXIT[exitCode] ?? 'InternalError', text)
