@@ -6,6 +6,7 @@ export const plugin: Plugin = {
   version: '1',
   needs: [],
   provides: ['files', 'roost.volume-status', 'roost.file-tables', 'roost.volume-owners'],
+  // `port` has no effect, but an unknown setting would stop the daemon.
   settings: ['archives', 'disks', 'empty-catalogs', 'http', 'port', 'repair-rate', 'store'],
   data: {
     // An unfinished transfer would be repeated over newer files. A restored node starts with the disks that it finds.
@@ -22,8 +23,9 @@ export const plugin: Plugin = {
   plainRoutes: async () => (await import('./commands/index.ts')).loadPlainRoutes(),
   routeTable: async () => (await import('./service/index.ts')).FILE_ROUTES,
   async formats(settings = {}) {
-    const { CATALOG_FORMAT, repairRateAttributes } = await import('./service/index.ts')
-    return { CatalogFormat: CATALOG_FORMAT, ...repairRateAttributes(settings) }
+    const { repairRateAttributes } = await import('./service/index.ts')
+    // Only users' expressions read `CatalogFormat`.
+    return { CatalogFormat: 6, ...repairRateAttributes(settings) }
   },
   start: async (host) => (await import('./service/index.ts')).startFiles(host),
 }

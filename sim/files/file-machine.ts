@@ -5,7 +5,6 @@ import type { Quotas } from '../../overlay/quota/index.ts'
 import { STATEMENT_CONTEXT, statementToSign } from '../../overlay/vo/index.ts'
 import {
   Capabilities,
-  CATALOG_FORMAT,
   CatalogInspector,
   Collector,
   Copies,
@@ -178,7 +177,6 @@ export class FileMachine {
     )
     nodes.offer('xfs', () => ({
       ...this.labels,
-      CatalogFormat: CATALOG_FORMAT,
       [FREE_SPACE_ATTRIBUTE]: this.isLeaving ? 0 : Math.min(FREE_BYTES, this.disk.freeBytes),
       ...(this.isLeaving && { [DRAINING_ATTRIBUTE]: true }),
     }))

@@ -3,7 +3,7 @@ import { parseExpression } from '../../overlay/classad/index.ts'
 import type { FindOptions, FindResult, NodeInfo, Nodes, NodeState, Query } from '../../overlay/discovery/index.ts'
 import { shape, type Env, type PeerId, type Protocol, type Shape, type Wire } from '../../overlay/env/index.ts'
 import { matches } from '../../overlay/live/index.ts'
-import { CATALOG_FORMAT } from '../../xfs/protocol/index.ts'
+import { FREE_SPACE_ATTRIBUTE } from '../../xfs/protocol/index.ts'
 
 type Heartbeat = Readonly<Record<string, AttributeValue>>
 type HeartbeatEnv = Env<Heartbeat, 'beat', never>
@@ -107,5 +107,5 @@ export class Neighbours implements Protocol<Heartbeat, 'beat', never>, Nodes {
 }
 
 function infoOf(id: PeerId, state: NodeState, sinceMs: number): NodeInfo {
-  return { id, name: id, state, sinceMs, attributes: { CatalogFormat: CATALOG_FORMAT }, addresses: [], sequence: 1 }
+  return { id, name: id, state, sinceMs, attributes: { Dynamic: [FREE_SPACE_ATTRIBUTE] }, addresses: [], sequence: 1 }
 }

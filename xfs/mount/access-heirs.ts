@@ -187,7 +187,7 @@ export class AccessHeirs {
     return commonMode(mode, wanted.members)
   }
 
-  /** Returns undefined if the file is gone, or the catalog is too old to tell. */
+  /** Returns undefined if the file is gone. */
   async #accessOf(inode: Inode): Promise<HiddenAccess | undefined> {
     const { cache, delegation } = this.#session
     // A delegated file has its directory's group and no ACL. Asking about the file itself would force its commit.

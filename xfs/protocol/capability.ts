@@ -55,10 +55,7 @@ export function checkCapability(
     throw denied(wanted.name.volume, 'the signature is invalid')
 }
 
-/**
- * The fault that a store also reports for a valid capability, briefly, after the catalog's replicas have changed.
- * Released daemons send and match this text, so it must not change.
- */
+/** The fault that a store also reports for a valid capability, briefly, after the catalog's replicas have changed. */
 export const UNKNOWN_SIGNER = 'the signer is not a catalog replica'
 
 export function denied(volume: VolumeId, fault: string): RoostError {

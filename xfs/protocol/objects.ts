@@ -37,10 +37,7 @@ export function hashPrefixOf(hash: string): number {
   return Number.parseInt(hash.slice(0, 12), 16)
 }
 
-/**
- * The cursor at which a scrub compares a store with the catalog instead of reading its objects. It sorts after every
- * hash, so older stores answer with an empty page.
- */
+/** The cursor at which a scrub compares a store with the catalog instead of reading its objects. */
 export const COMPARE_CURSOR = 'missing:'
 
 const VOLUME = /^[a-z0-9][a-z0-9-]{0,63}$/

@@ -105,8 +105,8 @@ export async function putFile({ files }: Writers, location: FileLocation, contex
 
 /**
  * Writes the range given by `Content-Range`, for `PUT` or `PATCH`. `curl -C` uses a partial `PUT` (RFC 9110, section
- * 14.5), but a server that does not support it, such as an older daemon, replaces the whole file with the part. Such
- * servers reject `PATCH`, so our own commands use that.
+ * 14.5), but a server that does not support it replaces the whole file with the part. Such servers reject
+ * `PATCH`, so our own commands use that.
  */
 export async function putPart(
   { files, parts }: Writers,

@@ -144,15 +144,8 @@ export class Files {
   }
 
   async names(name: string, path: string, { member, after }: { member: Member; after: string }): Promise<FileNames> {
-    try {
-      const { names, isWhole } = await this.#use(name, member).query('names', { type: 'names', place: { path }, after })
-      return { names: [...names], isWhole }
-    } catch (thrown) {
-      // Older catalogs do not support this query.
-      if (asRoostError(thrown).code !== 'MESSAGE_MALFORMED') throw thrown
-      const { entries, isWhole } = await this.list(name, path, { member, after })
-      return { names: entries.map((entry) => entry.name), isWhole }
-    }
+    const { names, isWhole } = await this.#use(name, member).query('names', { type: 'names', place: { path }, after })
+    return { names: [...names], isWhole }
   }
 
   async find(
@@ -236,7 +229,7 @@ export class Files {
       return await this.#dependencies.reader.readSmall(this.#use(name, member), files, new Abort())
     } catch (thrown) {
       if (asRoostError(thrown).code === 'GROUP_UNREACHABLE') return files.map(() => undefined)
-      // An older catalog does not know the query, and very long paths do not fit in it.
+      // Very long paths do not fit in one query.
       return Promise.all(files.map((file) => this.#readIfSmall(name, file, member).catch(() => undefined)))
     }
   }

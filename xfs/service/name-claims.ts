@@ -53,7 +53,7 @@ export class NameClaims {
       try {
         return id === self ? this.#grant(name, self) : await this.#ask(id, name)
       } catch (error) {
-        // It is down, runs an older release or has no file plugin.
+        // It is down, or has no file plugin.
         log.debug({ node: id, volume: name, error }, 'failed to claim the name of a volume')
       }
     return true

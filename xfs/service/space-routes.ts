@@ -54,7 +54,7 @@ export class StoreSpaces {
     return (this.#measuring ??= this.#measureOwn().finally(() => (this.#measuring = undefined)))
   }
 
-  /** Resolves with undefined if the store is down, slow, or older than 0.4. */
+  /** Resolves with undefined if the store is down or slow. */
   async of(store: PeerId): Promise<StoreSpace | undefined> {
     try {
       const response = await this.#host.peerFetch(store)('http://peer/xfs/space', {

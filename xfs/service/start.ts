@@ -8,7 +8,6 @@ import {
   ParcelQueue,
   ParcelWriter,
   Capabilities,
-  CATALOG_FORMAT,
   CatalogInspector,
   Collector,
   Copies,
@@ -158,7 +157,6 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   }, CHECK_MS).unref()
   const stopOffering = host.nodes.offer('xfs', () => ({
     ...storeAttributesOf(pluginHost, store, capacityBytes),
-    CatalogFormat: CATALOG_FORMAT,
     ...advertiseLeaderless(host, volumes.localReplicas()),
   }))
   pluginHost.metrics.gauge('store_used_bytes', "Bytes used by this node's object store", () => store.usage.usedBytes)

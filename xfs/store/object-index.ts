@@ -14,7 +14,7 @@ export interface ObjectEntry {
   /** When the object's hash was last verified. `dueMs` is the time of the next check. */
   readonly verifiedMs: number
   readonly dueMs: number
-  /** The CRC-32 to record for a new object. It has a row of its own, because older versions reject longer entries. */
+  /** The CRC-32 to record for a new object. It has a row of its own. */
   readonly crc?: number
 }
 

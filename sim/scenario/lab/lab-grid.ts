@@ -3,7 +3,7 @@ import type { Attributes } from '../../../overlay/attributes/index.ts'
 import { availabilityAttributes, type Availability, type Nodes } from '../../../overlay/discovery/index.ts'
 import type { PeerId } from '../../../overlay/env/index.ts'
 import type { ReplicaEvent } from '../../../overlay/replica/index.ts'
-import { CATALOG_FORMAT } from '../../../xfs/protocol/index.ts'
+import { FREE_SPACE_ATTRIBUTE } from '../../../xfs/protocol/index.ts'
 import type { NodeHost, Simulation } from '../../engine/index.ts'
 import { FilesGrid, type NodeServices } from '../../files/index.ts'
 import { JobNodes, type MachineBugs } from '../../jobs/index.ts'
@@ -198,7 +198,7 @@ export class LabGrid {
     const isGoingAway = warning === 'sleep' || (warning === 'shutdown' && availability.kind !== 'always')
     return {
       Cores: this.#calendar.machines[index]!.cores,
-      CatalogFormat: CATALOG_FORMAT,
+      Dynamic: [FREE_SPACE_ATTRIBUTE],
       [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT,
       ...(!this.isOldPolicy && availabilityAttributes(availability, isGoingAway)),
     }

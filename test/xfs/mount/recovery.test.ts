@@ -23,10 +23,10 @@ async function openShared(timeoutMs = 30_000) {
   return { volume, daemon, mount, file: await mount.open('a') }
 }
 
-test('a save waits for a replica that seems outdated', async () => {
+test('a save waits for a catalog that has no quorum', async () => {
   const { volume, daemon, file } = await openShared()
   await file.write(3, '+', constants.O_APPEND)
-  daemon.code = 'CATALOG_OUTDATED'
+  daemon.code = 'GROUP_UNREACHABLE'
   const closing = file.close()
   await expect.poll(() => daemon.refusedCount).toBeGreaterThan(1)
   daemon.code = undefined

@@ -36,11 +36,11 @@ async function refusals({ volume, mounts, rng, sleep }: Stage): Promise<void> {
     const file = await mounts[rng.below(2)]!.open('log')
     const append = (line: string) => file.write(0, `${line};`, constants.O_APPEND).then(() => accepted.push(line))
     await append(`${round}a`)
-    const code = (['CATALOG_OUTDATED', 'DENIED', 'ENOSPC', 'CREDENTIAL_REVOKED'] as const)[rng.below(5)]
+    const code = (['GROUP_UNREACHABLE', 'DENIED', 'ENOSPC', 'CREDENTIAL_REVOKED'] as const)[rng.below(5)]
     volume.uploadError = code && new RoostError(code, 'refused')
     const passing = sleep(rng.below(2_000)).then(() => (volume.uploadError = undefined))
     const [outcome] = await Promise.allSettled([append(`${round}b`).finally(file.close), passing])
-    if (!code || code === 'CATALOG_OUTDATED') expect(outcome.status).toBe('fulfilled')
+    if (!code || code === 'GROUP_UNREACHABLE') expect(outcome.status).toBe('fulfilled')
   }
   const found = `${volume.texts()['log']}${kept}`.split(';').filter(Boolean)
   expect(found.sort(), 'the log differs from the model').toEqual(accepted.sort())

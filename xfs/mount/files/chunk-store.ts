@@ -90,7 +90,7 @@ export class ChunkStore {
       run: async (uploads) => {
         const parts = uploads.map(({ bytes }) => bytes)
         const chunks = await this.#link.upload<UploadedChunk[]>(
-          `parcels=1&parts=${uploads.map(({ inode, bytes }) => `${inode}-${bytes.length}`).join('.')}`,
+          `parts=${uploads.map(({ inode, bytes }) => `${inode}-${bytes.length}`).join('.')}`,
           parts[0] && parts.length === 1 ? parts[0] : Buffer.concat(parts),
         )
         return chunks.map((chunk) => ({ ...chunk, stores: new Map(chunk.stores) }))

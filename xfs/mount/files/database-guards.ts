@@ -101,7 +101,7 @@ export class DatabaseGuards {
     await this.#locks.release(file, { owner: GUARD.owner })
   }
 
-  /** SQLite trusts shared memory that anybody has locked, even a dead mount or one too old to take turns. */
+  /** SQLite trusts shared memory that anybody has locked, even a dead mount. */
   async #requireUnlocked(name: Name): Promise<void> {
     const inode = await this.#session.lookup(name)
     if (inode && (await this.#locks.findConflict({ inode }, { ...GUARD, from: 0, kind: 'exclusive' })))

@@ -9,7 +9,6 @@ import {
   type Aspect,
   type HiddenAccess,
   type MountChange,
-  type MountPlace,
   type MountedVolume,
   type ReplyOf,
   type Stat,
@@ -262,20 +261,12 @@ export class Session {
     const place = this.cache.keyed({ at: at % TREE_IDS_COUNT, path }, at)
     const directory = this.#directoryOf(at)
     const route = directory && this.paths.routeTo(directory.id)
-    const send = (query: { place: MountPlace; aspect: Aspect; route?: Name }): Promise<ReplyOf<'mount-view'>> =>
-      this.link.call({ type: 'mount-view', ...this.#sender, tree, ...query }, patience)
+    const query = { type: 'mount-view', ...this.#sender, tree, place, aspect, ...(route && { route }) } as const
     try {
-      const view = await send({ place, aspect, ...(route && { route }) })
+      const view = await this.link.call<ReplyOf<'mount-view'>>(query, patience)
       const key = route && `${view.serial} ${directory.id} ${route.at}/${route.path}`
       if (route && key !== this.#checkedRoute) {
-        // With an older replica or daemon this takes a second request. If that fails, the kernel just walks again.
-        const end =
-          view.routeEnd ??
-          (await send({ place: route, aspect: { type: 'stat' } }).then(
-            ({ stat }) => stat?.inode,
-            () => 0,
-          ))
-        if (end === directory.id) this.#checkedRoute = key
+        if (view.routeEnd === directory.id) this.#checkedRoute = key
         else directory.movedMs = performance.now()
       }
       const seen = { serial: view.serial, askedMs }

@@ -7,7 +7,7 @@ import {
   type PeerId,
   type Rebuilding,
 } from '../../../overlay/index.ts'
-import { BLOCK_BYTES, Catalog, MERGE_FORMAT, type Extent, type Inode } from '../catalog/index.ts'
+import { BLOCK_BYTES, Catalog, type Extent, type Inode } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, volumeNameOf } from '../objects.ts'
 import { currentFiles, earlierVersions, snapshotFiles } from './catalog-files.ts'
 import type { ChunkCipher } from './cipher.ts'
@@ -163,12 +163,10 @@ export class CatalogInspector implements GroupInspector<Catalog> {
   }
 }
 
-function recordRebuild({ volume, rebuilds, rows }: Catalog, { successor, owner, members }: Rebuilding): void {
+function recordRebuild({ volume, rebuilds }: Catalog, { successor, owner, members }: Rebuilding): void {
   if (owner !== undefined) rebuilds.addOrder(successor, owner)
   if (!volume) return
   for (const node of members) rebuilds.addFormerReplica(volume.id, node)
-  // An older daemon ignores an owner's order, so it could not open a replica of the successor.
-  if (owner !== undefined) rows.volume.set('', { ...volume, format: Math.max(volume.format ?? 0, MERGE_FORMAT) })
 }
 
 function filesText(count: number): string {

@@ -1,7 +1,5 @@
 import {
-  announcedFormat,
   joinersOf,
-  peersOf,
   REPLICAS_COUNT,
   replicasOf,
   type GroupState,
@@ -9,7 +7,6 @@ import {
   type PeerId,
   type ReplicaPlacement,
 } from '../../../overlay/index.ts'
-import { DISSOLVE_FORMAT } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 import { filterDraining } from './draining.ts'
 import { FREE_SPACE_ATTRIBUTE, type Stores } from './stores.ts'
@@ -21,40 +18,9 @@ const POLL_MS = 25
 /** How long a new catalog waits for a node whose file plugin may be about to start. */
 const START_MS = 3_000
 
-/** Returns the newest catalog format that each member of a group reads, or undefined if that is unknown. */
-export function replicaFormats(
-  { nodes }: Pick<DataHost, 'nodes'>,
-  group: GroupState | undefined,
-): (number | undefined)[] {
-  const { voters = [], learners = [] } = group?.configuration ?? {}
-  return [...voters.map(({ peer }) => peer), ...learners].map((peer) => formatReadBy(nodes.get(peer)))
-}
-
-/** Reports whether each member of a group knows the `dissolve` command, or has been removed from the grid. */
-export function canDissolve(
-  { nodes, trust }: Pick<DataHost, 'nodes' | 'trust'>,
-  group: GroupState | undefined,
-): boolean {
-  return (
-    group !== undefined &&
-    peersOf(group.configuration).every(
-      (peer) => (formatReadBy(nodes.get(peer)) ?? 1) >= DISSOLVE_FORMAT || trust.isNodeRemoved?.(peer),
-    )
-  )
-}
-
-/** Returns the newest catalog format that a node reads, if that is known. Only 0.1 runs the plugin without naming one. */
-export function formatReadBy(node: NodeInfo | undefined): number | undefined {
-  return node && (announcedFormat(node.attributes, 'CatalogFormat') ?? (offersStore(node) ? 1 : undefined))
-}
-
-function offersStore({ attributes }: NodeInfo): boolean {
-  return [attributes['Dynamic']].flat().includes(FREE_SPACE_ATTRIBUTE)
-}
-
 /** Reports whether a node's file plugin is known not to be running. */
 function lacksPlugin(node: NodeInfo | undefined): boolean {
-  return node !== undefined && 'RoostVersion' in node.attributes && !offersStore(node)
+  return node !== undefined && ![node.attributes['Dynamic']].flat().includes(FREE_SPACE_ATTRIBUTE)
 }
 
 /** Returns the candidates that can host a new catalog. If they are too few, it gives the others a moment to start. */
@@ -91,12 +57,11 @@ export interface CatalogReplicasContext {
 
 /**
  * Makes at most one change to the replicas of a catalog that this node leads, and returns whether it did. Replicas
- * leave draining and revoked nodes, and go only to nodes that read the catalog's format.
+ * leave draining and revoked nodes.
  */
 export async function maintainCatalogReplicas(
   { host, placement, stores }: CatalogReplicasContext,
   volume: Pick<Volume, 'name' | 'group' | 'change'>,
-  formatInUse: () => number,
 ): Promise<boolean> {
   const { group } = volume
   if (group?.role !== 'leader') return false
@@ -111,8 +76,7 @@ export async function maintainCatalogReplicas(
     async confirm(candidates, { isOptional }) {
       // Any node is better than a dead one. A working replica moves only to a store with free space, which is not draining.
       const offers = isOptional ? await stores.renew().then(() => stores.offers()) : undefined
-      const willing = offers?.map(({ id }) => id) ?? candidates.filter((peer) => !lacksPlugin(host.nodes.get(peer)))
-      return willing.filter((peer) => (formatReadBy(host.nodes.get(peer)) ?? 1) >= formatInUse())
+      return offers?.map(({ id }) => id) ?? candidates.filter((peer) => !lacksPlugin(host.nodes.get(peer)))
     },
   })
   if (!change) return false

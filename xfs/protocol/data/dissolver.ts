@@ -1,5 +1,5 @@
 import { asRoostError, GROUP_COUNT_MAX, splitGroupId, runTask } from '../../../overlay/index.ts'
-import { DISSOLVE_FORMAT, type Catalog } from '../catalog/index.ts'
+import type { Catalog } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 import { VOLUMES_KIND } from './volume-client.ts'
 import type { Volumes } from './volumes.ts'
@@ -60,24 +60,10 @@ export class Dissolver {
       .sort((one, other) => other.ageMs - one.ageMs)
     const isReady = ({ catalog }: { catalog: Catalog }): boolean => runtime.nowMs >= (this.#retryAtMs.get(catalog) ?? 0)
     if (hosted.length > crowdedCount) return candidates.filter(isReady).slice(0, hosted.length - crowdedCount)
-    if (this.#hasReleasedDaemon()) return []
     const surplusCount = candidates.length - keptCount
     return candidates
       .filter(({ ageMs }, at) => ageMs >= (at < surplusCount ? KEPT_MS_MIN : KEPT_MS_MAX))
       .filter(isReady)
-  }
-
-  /** Reports whether a daemon would keep asking a dissolved catalog, and so miss a new volume with its name. */
-  #hasReleasedDaemon(): boolean {
-    const { nodes, trust } = this.#host
-    return nodes
-      .list()
-      .some(
-        ({ id, attributes }) =>
-          ('Volumes' in attributes || 'CatalogFormat' in attributes) &&
-          Number(attributes['CatalogFormat'] ?? 1) < DISSOLVE_FORMAT &&
-          !trust.isNodeRemoved?.(id),
-      )
   }
 
   async #dissolve(name: string, catalog: Catalog): Promise<void> {

@@ -308,7 +308,7 @@ export class FileWriter {
       ? rankStripedStores(hash, offers, { path, count: stripeCount * copiesCount })
       : rankStores(hash, offers)
     const base = parcel ? undefined : volume.recentChunks.findBase(object)
-    const hasBase = (store: PeerId): boolean => base?.stores.includes(store) === true && stores.canAppend(store)
+    const hasBase = (store: PeerId): boolean => base?.stores.includes(store) === true
     const places = stores
       .sortHealthyFirst(base ? preferHolders(ranked, offers, hasBase) : ranked)
       .filter((store) => !isQuorumAuto || stores.mayAnswer(store))
@@ -474,8 +474,6 @@ async function requireWritable(volume: VolumeSession, { path, sizeBytes, ifVersi
     await volume.query('done', query)
   } catch (thrown) {
     const { code } = asRoostError(thrown)
-    // Older catalogs do not support this query.
-    if (code === 'MESSAGE_MALFORMED') return
     if (code !== 'EBUSY' && code !== 'EDQUOT') throw thrown
     // The pin or reservation may have expired. Only commands advance the catalog's time, so send an empty one and
     // retry.

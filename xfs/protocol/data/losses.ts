@@ -2,8 +2,6 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { hashPrefixOf, volumeNameOf, type ObjectName, type VolumeId } from '../objects.ts'
 import type { Volumes } from './volumes.ts'
 
-/** The catalog format from which one report can name many objects. */
-const BATCH_FORMAT = 4
 /** The most losses that a leader remembers per volume: 1 TiB of data in about 50 MiB. Stores report the rest again. */
 const REPORTS_COUNT_MAX = 1_048_576
 
@@ -29,10 +27,7 @@ export class Losses {
   async reportAll(volume: VolumeId, [hash, ...more]: readonly string[]): Promise<void> {
     if (hash === undefined) return
     this.#hasReports = true
-    const catalog = this.#volumes.of(volumeNameOf(volume))
-    const { format = 1 } = await catalog.query('volume', { type: 'volume' })
-    if (format >= BATCH_FORMAT) await catalog.query('done', { type: 'damaged', hash, more })
-    else for (const one of [hash, ...more]) await this.report({ volume, hash: one })
+    await this.#volumes.of(volumeNameOf(volume)).query('done', { type: 'damaged', hash, more })
   }
 
   /** Returns whether a loss has been reported since the last call. */

@@ -37,7 +37,7 @@ export interface ParcelWriterDependencies {
 
 /**
  * Writes small files with one transfer, receipt, sync and catalog command for many. It handles only the common case. A
- * file that it does not write, for example with too few stores or an older one, must be written by itself.
+ * file that it does not write, for example with too few stores, must be written by itself.
  */
 export class ParcelWriter {
   readonly #dependencies: ParcelWriterDependencies
@@ -123,7 +123,7 @@ export class ParcelWriter {
     const reachable = offers.filter(({ id }) => stores.mayAnswer(id))
     // A write that leaves a single copy has to say so.
     const neededCount = Math.max(info.quorumCount, Math.min(2, info.copiesCount))
-    if (info.isOffline || reachable.length < neededCount || !offers.every(({ id }) => stores.canParcel(id))) return
+    if (info.isOffline || reachable.length < neededCount) return
     if ((info.format ?? 1) < PARCEL_FORMAT && !(mayUpgrade && (await upgrade(volume)))) return
     return { cipher, offers, neededCount }
   }

@@ -1,4 +1,4 @@
-import { receiptsIn, type CatalogCommand } from '../catalog/index.ts'
+import type { CatalogCommand } from '../catalog/index.ts'
 import type { DataHost } from './data-host.ts'
 
 /** The limit on commands that are being renewed or await their retry. Further senders are told to retry. */
@@ -14,8 +14,8 @@ interface Renewal {
 }
 
 /**
- * Gets receipts on a catalog's leader: for daemons of the first release, which know no fence, and for `AutoQuorum`. The
- * sender is told to retry while the leader asks the stores, and the new command then enters the log in place of a retry.
+ * Gets more receipts for `AutoQuorum`, on a catalog's leader. The sender is told to retry while the leader asks the
+ * stores, and the new command then enters the log in place of a retry.
  */
 export class ReceiptRenewals {
   readonly #host: Pick<DataHost, 'runtime'>
@@ -28,8 +28,8 @@ export class ReceiptRenewals {
     this.#renew = renew
   }
 
-  /** Returns the command with receipts for `fence`, `busy` until there are some, or undefined if there will be none. */
-  take(command: CatalogCommand, id: string, fence?: number): CatalogCommand | 'busy' | undefined {
+  /** Returns the command with more receipts, `busy` while the stores are asked, or undefined if that has failed. */
+  take(command: CatalogCommand, id: string): CatalogCommand | 'busy' | undefined {
     const { nowMs } = this.#host.runtime
     for (const [key, { sinceMs }] of this.#renewals) if (nowMs - sinceMs > KEPT_MS) this.#renewals.delete(key)
     const renewal = this.#renewals.get(id)
@@ -38,14 +38,9 @@ export class ReceiptRenewals {
       return 'busy'
     }
     const { outcome, sinceMs } = renewal
-    const isCurrent =
-      typeof outcome === 'object' && receiptsIn(outcome).every((one) => fence === undefined || one.fence === fence)
-    if (isCurrent || outcome === 'failed' || nowMs - sinceMs > RENEWAL_MS_MAX) {
-      this.#renewals.delete(id)
-      return isCurrent ? outcome : undefined
-    }
-    if (outcome !== 'pending') this.#start(command, id, sinceMs)
-    return 'busy'
+    if (outcome === 'pending' && nowMs - sinceMs <= RENEWAL_MS_MAX) return 'busy'
+    this.#renewals.delete(id)
+    return typeof outcome === 'object' ? outcome : undefined
   }
 
   #start(command: CatalogCommand, id: string, sinceMs: number): void {

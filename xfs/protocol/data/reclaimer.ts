@@ -4,7 +4,6 @@ import { hashPrefixOf, OBJECT_BYTES_MAX, volumeNameOf, type ObjectName, type Vol
 import type { Collector } from './collector.ts'
 import type { DataHost } from './data-host.ts'
 import type { ObjectStore } from './object-store.ts'
-import { FREE_SPACE_ATTRIBUTE } from './stores.ts'
 import { totalBytes } from './store-space.ts'
 import { chooseOldest, findReleasable, releaseTrash, type ReleasableTrash } from './trash-release.ts'
 import { REPORT_MS } from './uploads.ts'
@@ -26,9 +25,6 @@ const WAITING_COUNT = 4
 const REFUSED_COUNT_MAX = 4_096
 const VOLUMES_CONCURRENCY = 8
 const DELETES_CONCURRENCY = 64
-/** Matches the nodes that do not report their uploads, and whose unfinished writes a pass would therefore break. */
-const OUTDATED = `${FREE_SPACE_ATTRIBUTE} =!= undefined && (CatalogFormat =?= undefined || CatalogFormat < 3)`
-const FIND_MS = 2_000
 
 export interface ReclaimerDependencies {
   readonly host: Pick<DataHost, 'self' | 'runtime' | 'nodes' | 'log' | 'sleep'>
@@ -137,30 +133,28 @@ export class Reclaimer {
 
   /** Frees garbage, and then trash if its space is needed. Returns whether a write may still get room from the trash. */
   async #pass(keptMs: number, spared: ReadonlySet<number>): Promise<boolean> {
-    const { host, store, volumes, collector } = this.#dependencies
-    const { candidates: outdated } = await host.nodes.find({ where: OUTDATED, count: 1 }, { timeoutMs: FIND_MS })
-    if (outdated[0]) host.log.warn({ node: outdated[0].name }, 'cannot free space early until this node is upgraded')
+    const { store, volumes, collector } = this.#dependencies
     const wantedBytes = store.usage.freeBytes + OBJECT_BYTES_MAX
     const ids = new Set(await store.volumes())
-    const trashAgesMs = new Map<VolumeId, number>()
+    const withTrash = new Set<VolumeId>()
     await this.#forEach(ids, async (id) => {
       const isRemoved = await collector.dropIfRemoved(id)
-      if (isRemoved || outdated.length > 0 || volumes.of(volumeNameOf(id)).mayHoldSetAside()) return
+      if (isRemoved || volumes.of(volumeNameOf(id)).mayHoldSetAside()) return
       const { trashAgeMs } = await this.#purge(id, keptMs)
       await this.#deleteUnreferenced(id, spared)
-      if (trashAgeMs !== undefined) trashAgesMs.set(id, trashAgeMs)
+      if (trashAgeMs !== undefined) withTrash.add(id)
     })
     await store.compact?.()
     const isNeeded = this.#excessBytes > 0 || (this.#isWriteWaiting && store.usage.freeBytes < wantedBytes)
-    return keptMs === 0 && isNeeded ? this.#giveUpTrash(trashAgesMs, spared) : trashAgesMs.size > 0
+    return keptMs === 0 && isNeeded ? this.#giveUpTrash(withTrash, spared) : withTrash.size > 0
   }
 
   /** Gives up the oldest trash, unless not even all of it would make room. Returns whether it gave up any. */
-  async #giveUpTrash(trashAgesMs: ReadonlyMap<VolumeId, number>, spared: ReadonlySet<number>): Promise<boolean> {
+  async #giveUpTrash(withTrash: ReadonlySet<VolumeId>, spared: ReadonlySet<number>): Promise<boolean> {
     const { host, store } = this.#dependencies
     const found: ReleasableTrash[][] = []
-    await this.#forEach(new Set(trashAgesMs.keys()), async (id) => {
-      found.push(await findReleasable(this.#dependencies, id, trashAgesMs.get(id) ?? 0))
+    await this.#forEach(new Set(withTrash), async (id) => {
+      found.push(await findReleasable(this.#dependencies, id))
     })
     const trash = found.flat()
     const [{ deficitBytes = 0 }, excessBytes] = [store, this.#excessBytes]

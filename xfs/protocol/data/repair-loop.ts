@@ -1,5 +1,5 @@
 import { asRoostError, utcMinuteText, runTask, type ReportFailure } from '../../../overlay/index.ts'
-import { DELEGATION_MS, formatInUse, policyRequest, type Catalog } from '../catalog/index.ts'
+import { DELEGATION_MS, policyRequest, type Catalog } from '../catalog/index.ts'
 import type { Copies } from './copies.ts'
 import type { DataHost } from './data-host.ts'
 import { maintainCatalogReplicas } from './catalog-replicas.ts'
@@ -113,8 +113,7 @@ export class RepairLoop {
     const stores = this.#dependencies.stores.matching(catalog.volume?.where)
     try {
       // Move catalog replicas first, so that a node is safe to remove once the health report shows no objects on it.
-      const format = (): number => formatInUse(catalog.volume)
-      if (await maintainCatalogReplicas({ host, placement: volumes.placement, stores }, volume, format)) return 0
+      if (await maintainCatalogReplicas({ host, placement: volumes.placement, stores }, volume)) return 0
       await this.#grow(volume, catalog, stores)
       const lowered = catalog.volume?.lowered
       if (lowered && (await stores.offersFor(lowered.fromCount)).length >= lowered.fromCount)

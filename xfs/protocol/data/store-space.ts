@@ -62,7 +62,7 @@ export async function measureStore(
   return { usedBytes, freeBytes, liveBytes, snapshotBytes, trashBytes, garbageBytes, unknownBytes }
 }
 
-/** Measures a volume's data on this node. Throws `MESSAGE_MALFORMED` if its leader is older than 0.4. */
+/** Measures a volume's data on this node. */
 export async function measureVolume(volumes: Pick<Volumes, 'of'>, id: VolumeId): Promise<VolumeShare> {
   const [live, snapshots] = [new Map<number, number>(), new Map<number, number>()]
   const entries = new Map<number, { readonly ageMs: number; readonly objects: Map<number, number> }>()

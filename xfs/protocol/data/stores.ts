@@ -10,7 +10,6 @@ import {
   RoostError,
   type PeerId,
 } from '../../../overlay/index.ts'
-import { PARCEL_FORMAT } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import type { StoreOffer } from '../placement.ts'
 import type { DataHost } from './data-host.ts'
@@ -27,10 +26,6 @@ const FIND_MS = 2_000
 /** How long a store is tried last after a failure. */
 const AVOIDED_MS = 15_000
 const FAILED_COUNT_MAX = 1_000
-/** The advertised format from which stores accept appends. */
-const APPEND_FORMAT = 4
-/** The advertised format from which stores fetch objects from each other. */
-const CHAIN_FORMAT = 5
 const SELECTIONS_COUNT_MAX = 256
 
 /** Tracks the stores that accept objects, and their recent failures. */
@@ -144,20 +139,9 @@ export class Stores {
     return candidates.map(({ id }) => id)
   }
 
-  /** Reports whether a store accepts an object as another one plus some bytes. */
-  canAppend(store: PeerId): boolean {
-    return Number(this.#host.nodes.get(store)?.attributes['CatalogFormat']) >= APPEND_FORMAT
-  }
-
-  canParcel(store: PeerId): boolean {
-    return Number(this.#host.nodes.get(store)?.attributes['CatalogFormat']) >= PARCEL_FORMAT
-  }
-
   /** Reports whether another node's store can be relied on to fetch objects and pass them on. */
   canChain(store: PeerId): boolean {
-    const { nodes, runtime } = this.#host
-    if (store === runtime.self || this.isSilent(store) || this.isAvoided(store)) return false
-    return Number(nodes.get(store)?.attributes['CatalogFormat']) >= CHAIN_FORMAT
+    return store !== this.#host.runtime.self && !this.isSilent(store) && !this.isAvoided(store)
   }
 
   failed(store: PeerId): void {

@@ -39,11 +39,7 @@ export interface Undeleted {
 }
 
 export function listTrash(volume: Session, path: string, from: string): Promise<ReplyOf<'trash'>> {
-  return volume.query('trash', { type: 'trash', path, from }).catch((thrown: unknown) => {
-    // An older leader does not know the query, and has no trash.
-    if (asRoostError(thrown).code !== 'MESSAGE_MALFORMED') throw thrown
-    return { type: 'trash', path, entries: [] }
-  })
+  return volume.query('trash', { type: 'trash', path, from })
 }
 
 async function listAll(volume: Session, path: string): Promise<ReplyOf<'trash'>> {

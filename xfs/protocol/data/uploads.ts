@@ -7,8 +7,6 @@ import type { Objects } from './objects.ts'
 
 /** The age from which an upload is reported to the catalog's leader, and the interval between reports. */
 export const REPORT_MS = 1_000
-/** The interval between reports to a leader that is too old to understand them. */
-const OUTDATED_MS = 60_000
 /** How long objects stay protected after the command that should register them has failed, in case it is retried. */
 const RETRY_MS = 60_000
 /** How often a command is sent if stores keep raising the fence. */
@@ -33,13 +31,13 @@ interface Upload {
 
 /** Keeps this node's writes to one volume going while full stores reclaim space; see reclaimer.ts. */
 export class Uploads {
-  readonly #host: Pick<DataHost, 'runtime' | 'sleep'>
+  readonly #host: Pick<DataHost, 'runtime' | 'sleep' | 'log'>
   readonly #volume: Client
   readonly #objects: (() => Objects) | undefined
   readonly #uploads = new Map<string, Upload>()
   #isReporting = false
 
-  constructor(host: Pick<DataHost, 'runtime' | 'sleep'>, volume: Client, objects: (() => Objects) | undefined) {
+  constructor(host: Pick<DataHost, 'runtime' | 'sleep' | 'log'>, volume: Client, objects: (() => Objects) | undefined) {
     this.#host = host
     this.#volume = volume
     this.#objects = objects
@@ -87,7 +85,7 @@ export class Uploads {
         return await send(command)
       } catch (thrown) {
         if (asRoostError(thrown).code !== 'RECEIPTS_EXPIRED' || triesCount === TRIES_COUNT_MAX) throw thrown
-        command = await this.renew(first, first.by, { isWriter: true })
+        command = await this.#renew(first)
       }
   }
 
@@ -95,13 +93,13 @@ export class Uploads {
    * Returns the command with the current fence, and with only those stores that still have each object. If they are too
    * few, the error's `isDeleted` says whether waiting for the other stores would be pointless.
    */
-  async renew(command: CatalogCommand, by: PeerId, { isWriter = false } = {}): Promise<CatalogCommand> {
+  async #renew(command: CatalogCommand): Promise<CatalogCommand> {
     const objects = this.#objects?.()
     if (!objects) throw new RoostError('STORES_UNREACHABLE', 'this client has no access to stores')
     // The fence must be read before the stores are asked.
     const { id: volume, keyId, quorumCount, isQuorumAuto, fence = 0 } = await this.#volume.info()
     const options = {
-      capability: await this.#volume.capability('write', by),
+      capability: await this.#volume.capability('write', command.by),
       isThere: true,
       timeoutMs: PROBE.timeoutMs,
     }
@@ -114,7 +112,7 @@ export class Uploads {
         ),
       )
       const confirmed = outcomes.map(({ status }) => status === 'fulfilled')
-      const neededCount = Math.min(isQuorumAuto && isWriter ? 1 : quorumCount, stores.length)
+      const neededCount = Math.min(isQuorumAuto ? 1 : quorumCount, stores.length)
       if (confirmed.filter(Boolean).length >= neededCount) return confirmed
       throw new RoostError(
         'STORES_UNREACHABLE',
@@ -155,7 +153,7 @@ export class Uploads {
   }
 
   async #report(): Promise<void> {
-    const { runtime, sleep } = this.#host
+    const { runtime, sleep, log } = this.#host
     this.#isReporting = true
     for (let hasReported = false; this.#uploads.size > 0 || hasReported;) {
       await sleep(REPORT_MS)
@@ -166,8 +164,8 @@ export class Uploads {
           prefixes.push(hashPrefixOf(hash))
       if (prefixes.length === 0 && !hasReported) continue
       hasReported = prefixes.length > 0
-      await this.#volume.query('done', { type: 'uploading', prefixes }).catch(async (thrown: unknown) => {
-        if (asRoostError(thrown).code === 'MESSAGE_MALFORMED') await sleep(OUTDATED_MS)
+      await this.#volume.query('done', { type: 'uploading', prefixes }).catch((error: unknown) => {
+        log.debug({ volume: this.#volume.name, error }, 'failed to report unfinished writes; will retry')
       })
     }
     this.#isReporting = false

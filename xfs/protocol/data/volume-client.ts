@@ -11,7 +11,6 @@ import {
 } from '../../../overlay/index.ts'
 import { CAPABILITY_MS, type Capability } from '../capability.ts'
 import {
-  catalogOutdated,
   catalogReply,
   DELEGATION_MS,
   formatOf,
@@ -22,8 +21,7 @@ import {
   type CatalogReply,
   type Health,
 } from '../catalog/index.ts'
-import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes, nodeName } from './availability.ts'
-import { formatReadBy } from './catalog-replicas.ts'
+import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes } from './availability.ts'
 import type { DataHost } from './data-host.ts'
 import { VolumeKeys } from './cipher.ts'
 import type { Member } from './volume-session.ts'
@@ -182,8 +180,6 @@ export class Volume {
         this.#catalog.execute(sent, { timeoutMs: ASK_MS, ...(signal && { signal }) })
       return expected(type, await this.#withCatalog(() => this.uploads.register(command, send)))
     } catch (thrown) {
-      if (['upgrade', 'begin-merge'].includes(command.type) && asRoostError(thrown).code === 'MESSAGE_MALFORMED')
-        throw catalogOutdated(this.name)
       throw this.#explain(thrown, command.by)
     }
   }
@@ -192,17 +188,7 @@ export class Volume {
   async #upgradeFor(command: CatalogCommand): Promise<void> {
     const format = formatOf(command)
     if (((await this.known()).format ?? 1) >= format) return
-    try {
-      await this.execute('done', { type: 'upgrade', by: command.by, atMs: command.atMs, format })
-    } catch (thrown) {
-      if (asRoostError(thrown).code !== 'CATALOG_OUTDATED') throw thrown
-      const { signers } = await this.query('signers', { type: 'signers' })
-      const older = signers.filter((peer) => (formatReadBy(this.#host.nodes.get(peer)) ?? 1) < format)
-      throw catalogOutdated(
-        this.name,
-        older.map((peer) => nodeName(this.#host, peer)),
-      )
-    }
+    await this.execute('done', { type: 'upgrade', by: command.by, atMs: command.atMs, format })
     await this.info()
   }
 
@@ -305,10 +291,10 @@ export class Volume {
     return this.#host.groups.list().find(({ kind, name }) => kind === VOLUMES_KIND && name === this.name)
   }
 
-  /** Returns whether a store may have objects that only a set-aside replica or a branch of the catalog refers to. */
-  mayHoldSetAside(store: PeerId = this.#host.self): boolean {
-    if (store === this.#host.self && this.hasBranch) return true
-    return this.#host.groups.recovery?.mayHoldSetAside(VOLUMES_KIND, this.name, store) === true
+  /** Returns whether this node's store may have objects that only a set-aside replica or a branch of the catalog refers to. */
+  mayHoldSetAside(): boolean {
+    const { groups, self } = this.#host
+    return this.hasBranch || groups.recovery?.mayHoldSetAside(VOLUMES_KIND, this.name, self) === true
   }
 
   /** Adds or removes a catalog replica. A removal must leave at least `votersCountMin` voters. */

@@ -15,7 +15,6 @@ import {
 import {
   Catalog,
   CATALOG_FORMAT,
-  formatInUse,
   creationRequest,
   HISTORY_FORMAT,
   MOUNT_FORMAT,
@@ -23,15 +22,13 @@ import {
   type CatalogCommand,
   type CatalogHost,
   type Tuning,
-  PRIVATE_MODE,
 } from '../catalog/index.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
 import { findLeaderless } from './availability.ts'
 import type { DataHost } from './data-host.ts'
-import { canDissolve, confirmHosts, waitForReplicas, replicaFormats } from './catalog-replicas.ts'
+import { confirmHosts, waitForReplicas } from './catalog-replicas.ts'
 import type { Member } from './volume-session.ts'
 import type { Objects } from './objects.ts'
-import { ReceiptRenewals } from './receipt-renewals.ts'
 import { Allowances } from './allowances.ts'
 import { AutoQuorum } from './auto-quorum.ts'
 import { Stores } from './stores.ts'
@@ -52,7 +49,7 @@ const KNOWN_COUNT_MAX = 1_000
 export interface VolumePolicy extends Tuning {
   readonly copiesCount: number
   readonly quorumCount: number
-  /** Whether the quorum should follow the stores that are up. It needs `goal`, and replicas that read format 4. */
+  /** Whether the quorum should follow the stores that are up. It needs `goal`. */
   readonly isQuorumAuto?: boolean
   /** The replication to reach once the grid has enough stores. */
   readonly goal?: VolumeInfo['goal']
@@ -107,8 +104,6 @@ export class Volumes {
     const { groups, runtime, trust, policy } = this.#host
     const members = (volume: VolumeId): readonly PeerId[] =>
       replicasOf(this.of(volumeNameOf(volume)).group?.configuration)
-    const formatsOf = (id: VolumeId): (number | undefined)[] =>
-      replicaFormats(this.#host, this.of(volumeNameOf(id)).group)
     const allowances = this.#host.quotas && new Allowances(this.#host, this.#host.quotas, this)
     const stores = new Stores(this.#host)
     const hooks: GroupHooks = {
@@ -126,18 +121,12 @@ export class Volumes {
       ...(mergeNotes && { mergeNotes }),
     }
     const make = (name: string): Catalog => {
-      const renewals = new ReceiptRenewals(this.#host, (command) => this.of(name).uploads.renew(command, runtime.self))
       const catalog: Catalog = new Catalog({
         runtime,
         vo: trust.vo,
         audit: this.#host.audit,
         handovers: trust.handovers,
-        hasOutdatedReplica: (id) => formatsOf(id).some((format = formatInUse(catalog.volume)) => format === 1),
-        replicaFormats: formatsOf,
         standbys: () => this.of(name).group?.configuration.standbys ?? [],
-        canDissolve: () => canDissolve(this.#host, this.of(name).group),
-        mayHoldSetAside: (id, store) => this.of(volumeNameOf(id)).mayHoldSetAside(store),
-        renewReceipts: (command, id, fence) => renewals.take(command, id, fence),
         completeQuorum: (command, id, authorize) => autoQuorum?.complete(command, id, authorize),
         requireSession: trust.requireSession,
         verifyRenewal: (renewal, use) => this.renewer?.verify(renewal, use) ?? false,
@@ -278,7 +267,6 @@ export class Volumes {
     this.#host.policy.authorize(creationRequest(found))
     const volume = await this.#createVolume(name, found, statement)
     try {
-      if (!isShared) await confirmPrivate(volume, found)
       await this.#configure(volume, found, { goal, isQuorumAuto, trashMs, where, allowsOffline })
     } catch (thrown) {
       // Without its settings, the volume could be open, store data on any machine, or only seem to work offline or keep a trash.
@@ -379,16 +367,6 @@ export class Volumes {
       if (runtime.nowMs > untilMs) throw new RoostError('EEXIST', `another machine is creating volume ${name}`)
       await sleep(RECREATE_MS)
     }
-  }
-}
-
-/** Closes a new volume's root by a command that all releases know, since replicas before 0.5 ignore `isPrivate`. */
-async function confirmPrivate(volume: Volume, { by, atMs }: CatalogCommand): Promise<void> {
-  try {
-    await volume.execute('entry', { type: 'set', by, atMs, place: { path: '/' }, mode: PRIVATE_MODE })
-  } catch (thrown) {
-    // The grid's policy may let a member create a volume, but not write to it.
-    if (asRoostError(thrown).code !== 'DENIED') throw thrown
   }
 }
 

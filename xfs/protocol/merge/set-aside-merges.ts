@@ -287,6 +287,5 @@ async function missingSnapshots(
 function remedyFor(name: string, { code, hint }: RoostError): string {
   if (code === 'KEY_REQUIRED') return `run \`roost fs merge ${name}\` on this machine, as a member who has the key`
   if (code === 'SIGNATURE_REQUIRED') return `run \`roost fs merge ${name}\` on this machine, as the volume's owner`
-  if (code === 'CATALOG_OUTDATED') return 'upgrade roost on the machines that `roost doctor` lists'
   return code === 'CONFLICT' && hint ? hint : 'they merge once the volume is available'
 }

@@ -44,7 +44,7 @@ export class Archives {
         if (asRoostError(thrown).code !== 'STATEMENT_STALE') throw thrown
       })
     await session.query('entry', { type: 'look', place: { path }, isLink: false })
-    // The grid's policy or an older replica would otherwise refuse the first bundle only once it is stored.
+    // The grid's policy would otherwise refuse the first bundle only once it is stored.
     await session.execute('archived', { type: 'archive', place: { path }, archive: archive.name, frees, files: [] })
     const task = { task: 'archive', member: member.id, from: { volume, path }, to: locationOf(archive), frees } as const
     const same = transfers

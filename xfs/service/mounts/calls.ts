@@ -144,9 +144,7 @@ export async function storeChunks(dependencies: MountDependencies, context: Rout
     return upload
   }
   try {
-    // A mount of an older release would drop the proofs.
-    const mayParcel = context.req.query('parcels') === '1'
-    const parcelled = mayParcel ? await parcels.store(volume, chunks, { path: paths[0]!, signal: ending.signal }) : []
+    const parcelled = await parcels.store(volume, chunks, { path: paths[0]!, signal: ending.signal })
     const objects = await Promise.all(
       chunks.map((chunk, index) => parcelled[index] ?? storeAlone(chunk, paths[index]!)),
     )

@@ -1,11 +1,21 @@
 import { expect, test } from 'vitest'
 import { OBJECT_BYTES_MAX } from '../../../../xfs/protocol/index.ts'
+import { confirmHosts } from '../../../../xfs/protocol/data/catalog-replicas.ts'
 import { BOUND_MS, VolumeFixture } from './volume-fixture.ts'
 
 function catalogReplicasOf({ daemons }: VolumeFixture['grid']): string[] {
   const led = daemons.flatMap(({ groups }) => groups.list()).find(({ role }) => role === 'leader')!
   return led.configuration.voters.map(({ peer }) => peer).sort()
 }
+
+test('a new catalog waits for a plugin that is starting, and leaves out one that has failed', async () => {
+  const runtime = { nowMs: 0 }
+  const get = (id: string) => ({
+    attributes: id === 'starting' && runtime.nowMs > 1_000 ? { Dynamic: ['FreeStore'] } : {},
+  })
+  const host = { runtime, nodes: { get }, sleep: async (ms: number) => void (runtime.nowMs += ms) }
+  expect(await confirmHosts(host as never, ['failed', 'starting'])).toEqual(['starting'])
+})
 
 test('replaces a replica that died before the others restarted and is unknown to them', async () => {
   const { grid, simulation } = await VolumeFixture.begin()

@@ -118,27 +118,6 @@ test('only a replica dissolves a catalog, and only an empty one', async () => {
   await expect(lab.dissolve('a')).rejects.toMatchObject({ code: 'CONFLICT' })
 })
 
-test('with a released daemon, catalogs go only near the limit, and never one that it hosts', async () => {
-  const options = { keptCount: 0, crowdedCount: 10 }
-  const lab = new Lab(options)
-  const { store, follower } = await lab.make('a')
-  let released = store
-  for (const { daemon } of lab.machines.values()) {
-    const { nodes } = daemon!.parts.host
-    const get = nodes.get.bind(nodes)
-    nodes.get = (id) => (id === released ? { ...get(id)!, attributes: { CatalogFormat: 3 } } : get(id))
-    nodes.list = () => lab.ids.map((id) => nodes.get(id)!)
-  }
-  await lab.remove('a')
-  await lab.sim.run(40_000)
-  ;[released, options.crowdedCount] = [follower, 0]
-  await lab.sim.run(40_000)
-  expect(lab.catalogs).toEqual(['volume.a'])
-  released = store
-  await lab.sim.run(40_000)
-  expect(lab.catalogs).toEqual([])
-})
-
 test('the quota of a dissolved volume is free again', async () => {
   const lab = new Lab({ crowdedCount: 0 })
   await lab.quotas.change({ groups: new Map([['lab', lab.ids]]) })

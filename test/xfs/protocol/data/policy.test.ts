@@ -72,30 +72,18 @@ test.each([
   expect(await execute.mock.results[0]!.value).toMatchObject({ entry: { mode } })
 })
 
-test('a new volume is private even if its replicas ignore that field', async () => {
-  const fixture = new VolumeFixture()
-  await fixture.simulation.run(5_000)
-  const volume = fixture.grid.daemons[0]!.volumes.of(VOLUME)
-  const execute = volume.execute.bind(volume)
-  vi.spyOn(volume, 'execute').mockImplementation((type, command) =>
-    execute(type, command.type === 'found' ? { ...command, isPrivate: false } : command),
-  )
-  await fixture.do(({ volumes, member }) => volumes.make(VOLUME, member, { copiesCount: 2, quorumCount: 2 }))
-  expect(fixture.grid.catalog?.describe(1).mode).toBe(0o700)
-})
-
 test('a new volume whose placement cannot be set is removed, so that its name is free', async () => {
   const fixture = new VolumeFixture()
   await fixture.simulation.run(5_000)
   const volume = fixture.grid.daemons[0]!.volumes.of(VOLUME)
   const execute = volume.execute.bind(volume)
   const failing = vi.spyOn(volume, 'execute').mockImplementation(async (type, command) => {
-    if (command.type === 'set-policy') throw new RoostError('CATALOG_OUTDATED', 'a replica is too old')
+    if (command.type === 'set-policy') throw new RoostError('DENIED', 'the policy forbids it')
     return execute(type, command)
   })
   const policy = { copiesCount: 2, quorumCount: 2, where: 'true' }
   const make = () => fixture.do((daemon) => daemon.volumes.make(VOLUME, memberAt(daemon), policy))
-  await expect(make()).rejects.toMatchObject({ code: 'CATALOG_OUTDATED' })
+  await expect(make()).rejects.toMatchObject({ code: 'DENIED' })
   await expect(fixture.do(() => volume.info())).rejects.toMatchObject({ code: 'VOLUME_NOT_FOUND' })
   failing.mockRestore()
   expect(await make()).toMatchObject(policy)

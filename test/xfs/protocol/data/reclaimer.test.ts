@@ -1,7 +1,5 @@
 import { expect, test } from 'vitest'
 import { Abort } from '../../../../overlay/index.ts'
-import { VOLUME } from '../../../../sim/files/index.ts'
-import { catalogReply } from '../../../../xfs/protocol/catalog/index.ts'
 import { FileWriter, measureStore, OBJECT_BYTES_MAX, undelete } from '../../../../xfs/protocol/index.ts'
 import { VolumeFixture } from './volume-fixture.ts'
 import { SLOW } from '../../../support/long-test.ts'
@@ -197,24 +195,16 @@ test('a store that is down after a fence does not count as having deleted a chun
   await expect(commit(fixture, uploaded)).rejects.toMatchObject({ data: { isDeleted: false } })
 })
 
-test('the leader renews the receipts of a writer that knows no fence, unless its chunk is gone', async () => {
+test('a writer that knows no fence renews its receipts, unless its chunk is gone', async () => {
   const fixture = await smallStores(1)
-  await fixture.do(({ volume }) => volume.execute('entry', { type: 'set', place: { path: '/' }, mode: 0o777 }))
-  const old = fixture.grid.daemons.findLast(({ volumes }) => volumes.led().length === 0)!
-  const commitAsReleased = ({ fence: _fence, ...uploaded }: Awaited<ReturnType<typeof upload>>): Promise<unknown> =>
-    fixture.do(async () => {
-      // This authorises the node.
-      await old.volume.execute('done', { type: 'batch', changes: [] })
-      const command = { type: 'write', by: old.self, atMs: 0, place: { path: '/a' }, mode: 0o644, ...uploaded }
-      return old.groups.client('volume', VOLUME, catalogReply).execute(command as never, { timeoutMs: 20_000 })
-    })
+  const withoutFence = ({ fence: _fence, ...uploaded }: Awaited<ReturnType<typeof upload>>) => uploaded
   const deleted = await upload(fixture)
   await fixture.do(async ({ volume }) => volume.uploads.release(deleted.extents.map(({ hash }) => hash)))
   await fixture.write('/b')
   await fixture.simulation.run(60_000)
-  await expect(commitAsReleased(deleted)).rejects.toMatchObject({ code: 'RECEIPTS_EXPIRED' })
+  await expect(commit(fixture, withoutFence(deleted))).rejects.toMatchObject({ data: { isDeleted: true } })
   await remove(fixture, '/b')
-  await commitAsReleased(await upload(fixture))
+  await commit(fixture, withoutFence(await upload(fixture)))
   expect(await firstBytes(fixture, '/a')).toEqual([99])
 })
 
