@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { hc } from 'hono/client'
 import {
@@ -32,6 +33,7 @@ import {
   keyringOf,
   nativeResponse,
   signAsUser,
+  versionGuardFor,
   watchStream,
   type WatchEvent,
   type FindEvent,
@@ -145,7 +147,10 @@ export interface RoostClient extends FileBytes {
   sign(action: string, body: Plain): Promise<SignedStatement>
 }
 
-/** Creates a client for the local daemon. No connection is made until the first request. */
+/**
+ * Creates a client for the local daemon. No connection is made until the first request, which throws
+ * `DAEMON_VERSION_MISMATCH` if the daemon has another version. A client with a token works with any version.
+ */
 export async function connect(options: ConnectOptions = {}): Promise<RoostClient> {
   const selected = selectContext({ data: options.dataDir, context: options.context }, process.env)
   const settings = await loadSettings({ context: selected, flags: {}, env: process.env, pluginNames: [] })
@@ -155,10 +160,12 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
   setMaxListeners(0, signal)
   const connection = { userDir, env: process.env, signal, unreachableHint: 'start it: `roost up`' }
   const byToken = tokenFetchFor(options, signal)
-  const request = byToken ?? (await fetchFor(dataDir, connection))
+  const daemon = await fetchFor(dataDir, connection)
+  const guarded = versionGuardFor(dataDir, daemon, { env: process.env, version: ownVersion() })
+  const request = byToken ?? guarded(daemon)
   const orInJob = (own: Fetch): Fetch =>
     byToken || options.dataDir || options.context ? own : jobFetch(process.env, signal, own)
-  const plain = byToken ?? plainFetch(dataDir, connection)
+  const plain = byToken ?? guarded(plainFetch(dataDir, connection))
   const [api, sharedApi] = [new Api(plain, signal), new Api(orInJob(plain), signal)]
   const find = (query: FindQuery | string, more?: object): unknown =>
     typeof query === 'string'
@@ -226,6 +233,11 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     fetch,
     sign,
   }
+}
+
+function ownVersion(): string {
+  const manifest = new URL(import.meta.url.endsWith('.ts') ? 'package.json' : '../package.json', import.meta.url)
+  return (JSON.parse(readFileSync(manifest, 'utf8')) as { version: string }).version
 }
 
 /** Replaces `active` in a job's field with the name of this process's environment, which the daemon cannot see. */

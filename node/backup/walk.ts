@@ -23,6 +23,7 @@ import { isLevelDirectory, snapshotLevel, snapshotSqlite, type PinnedFile } from
 /** Logs, caches, temporary files and leftovers, which a node does not need. */
 const SKIPPED = [
   /^data\/(?:daemon\.(?:log.*|pid)|api\.(?:token|log)|(?:launch|last-backup)\.json|groups\.damaged-.*|lost\+found)$/,
+  /^data\/roost\.sock\.version$/,
   // Recovered files can be huge and sparse, and hold the plaintext of encrypted volumes.
   /^data\/recovered$/,
   // A restore would bring back revoked tokens.

@@ -49,6 +49,8 @@ export interface Session extends CommandContext {
   clientSettings(): Promise<Settings>
   /** Locates the daemon that commands use. */
   location(): Promise<DaemonLocation>
+  /** Like `fetch`, but also reaches a daemon of another version. It is for the commands that an upgrade needs. */
+  readonly fetchAnyVersion: Fetch
   /** Returns a session for another context. */
   inContext(name: string): Session
 }
@@ -104,12 +106,20 @@ export function createSession(
         return (await loadParentJob()).parentJobClient(host.env, interruptSignal())
       })
     : undefined
-  const daemonFetch = once(async (): Promise<Fetch> => {
+  const uncheckedFetch = once(async (): Promise<Fetch> => {
     if (parentJob) return (await parentJob()).fetch
     const { fetchFor } = await import('../client/index.ts')
     const { dataDir, userDir, dev } = await location()
     const unreachableHint = dev ? 'start one: `roost dev up -n 3`' : `start it: \`${commandPrefix(globals)} up\``
     return fetchFor(dataDir, { userDir, env: host.env, signal: interruptSignal(), unreachableHint, headersFor })
+  })
+  const daemonFetch = once(async (): Promise<Fetch> => {
+    const fetch = await uncheckedFetch()
+    // An upgrade must not end the jobs that run through it.
+    if (parentJob) return fetch
+    const { versionGuardFor } = await import('../client/index.ts')
+    const check = { env: host.env, version: host.version, command: commandPrefix(globals) }
+    return versionGuardFor((await location()).dataDir, fetch, check)(fetch)
   })
   const keyring = once(async (): Promise<Keyring> => {
     if (parentJob) return (await parentJob()).keys
@@ -159,6 +169,7 @@ export function createSession(
       if (SocketResponse.hasHeader(response, SINGLE_COPY_HEADER)) await warnOfSingleCopy()
       return response
     },
+    fetchAnyVersion: async (input, init) => (await uncheckedFetch())(input, init),
     jobFetch: async (input, init) =>
       (await import('../client/index.ts')).jobFetch(host.env, interruptSignal(), session.fetch)(input, init),
     node: async () => (await status()).id,

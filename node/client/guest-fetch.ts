@@ -1,5 +1,4 @@
 import { X509Certificate } from 'node:crypto'
-import { basename } from 'node:path'
 import type { Fetch } from '../../overlay/contract/index.ts'
 import {
   GUEST_ACTION,
@@ -10,13 +9,7 @@ import {
   type Plain,
 } from '../../overlay/index.ts'
 import { encode } from '../codec/index.ts'
-import {
-  isControlledByOwner,
-  listSharedSockets,
-  sharedSocketName,
-  type ChosenDaemon,
-  type SharedSocket,
-} from '../data/index.ts'
+import { findSharedSocket, isControlledByOwner, type ChosenDaemon, type SharedSocket } from '../data/index.ts'
 import {
   loadMemberCertificate,
   openUser,
@@ -48,15 +41,12 @@ export function guestFetch(daemon: ChosenDaemon, options: GuestOptions): Fetch {
 }
 
 /** Returns a `fetch` for a shared daemon. Each request first checks that the socket still belongs to the chosen account. */
-export function anonymousFetch(
-  { uid, account, node }: ChosenDaemon,
-  { env, ...options }: Omit<GuestOptions, 'userDir'>,
-): Fetch {
+export function anonymousFetch(daemon: ChosenDaemon, { env, ...options }: Omit<GuestOptions, 'userDir'>): Fetch {
+  const { account } = daemon
   const hint = `ask ${account} to run \`roost up\` and \`roost node guests on\`; to stop using that daemon, run \`roost leave\``
   let socket: SharedSocket | undefined
   return async (input, init) => {
-    if (!socket || !isControlledByOwner(socket))
-      socket = listSharedSockets(env).find((one) => one.uid === uid && basename(one.path) === sharedSocketName(node))
+    if (!socket || !isControlledByOwner(socket)) socket = findSharedSocket(daemon, env)
     if (!socket)
       throw new RoostError('DAEMON_UNREACHABLE', `the daemon of ${account} is not running, or is no longer shared`, {
         hint,

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Log } from '../../overlay/contract/index.ts'
-import { SOCKET_NAME, TOKEN_NAME, writeFileAtomic, type DataDirectory } from '../data/index.ts'
+import { SOCKET_NAME, stampSocket, TOKEN_NAME, writeFileAtomic, type DataDirectory } from '../data/index.ts'
 import { callerOf, type Network } from '../net/index.ts'
 import {
   bearerCaller,
@@ -39,11 +39,12 @@ export async function openApiListeners(
     guests: SharedListener
     tokens: ApiTokens
     apiPort: number
+    version: string
     log: Log
     vo: Pick<Vo, 'member'>
   },
 ): Promise<ApiListeners> {
-  const { plain, data, network, intake, guests, tokens, apiPort, log, vo } = parts
+  const { plain, data, network, intake, guests, tokens, apiPort, version, log, vo } = parts
   const listener = (admit: Admit): NodeListener => intake.guard(nodeListener(surface, admit, log))
   // The plain API signs with the user's key, so only the user's own listeners serve it.
   const ownListener: typeof listener = (admit) =>
@@ -62,6 +63,7 @@ export async function openApiListeners(
       ownListener(() => ({ via: 'socket', member: vo.member })),
       { allowSlowUploads: true },
     )
+    stampSocket(socket, version)
     network.serveHttp(listener((request) => ({ via: 'peer', peer: callerOf(request) })))
     return {
       api: loopback.url,

@@ -21,6 +21,7 @@ export { createFileAtomic, makePrivateDirectory, syncDirectory, writeFileAtomic 
 export type { WriteFileOptions } from '../../lib/common/disk/index.ts'
 export {
   chosenDaemonIn,
+  findSharedSocket,
   isControlledByOwner,
   listSharedSockets,
   ownSharedDirectory,
@@ -28,3 +29,4 @@ export {
   sharedSocketName,
 } from './shared-sockets.ts'
 export type { ChosenDaemon, SharedSocket } from './shared-sockets.ts'
+export { isStampedWith, stampSocket } from './socket-stamp.ts'

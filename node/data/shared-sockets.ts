@@ -1,5 +1,5 @@
 import { chmodSync, existsSync, lstatSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { RoostError, shape, type ShapeOf } from '../../overlay/index.ts'
 import { GUEST_FILE } from './names.ts'
 import { hasGrid, type PathEnvironment } from './paths.ts'
@@ -69,6 +69,10 @@ export function listSharedSockets(env: Variables): SharedSocket[] {
   return sharedDirectories(env)
     .flatMap(({ path, uid }) => namesIn(path).map((name) => ({ path: join(path, name), uid })))
     .filter(isControlledByOwner)
+}
+
+export function findSharedSocket({ uid, node }: ChosenDaemon, env: Variables): SharedSocket | undefined {
+  return listSharedSockets(env).find((one) => one.uid === uid && basename(one.path) === sharedSocketName(node))
 }
 
 /** Returns whether a path is a socket that only its `uid` can have put there. */

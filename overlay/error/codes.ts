@@ -268,6 +268,11 @@ export const ERROR_CODES = {
     meaning: 'another daemon is using this data directory',
     hint: 'inspect it with `roost status`, or stop it with `roost down`',
   },
+  DAEMON_VERSION_MISMATCH: {
+    exit: EXIT.conflict,
+    meaning: 'the running daemon has another version of roost than the command',
+    hint: 'restart it: `roost down && roost up --detach`, or `roost service restart`',
+  },
   DAEMON_START_FAILED: {
     exit: EXIT.failed,
     meaning: 'the daemon exited during start-up',

@@ -12,6 +12,8 @@ export const HELLO_CONTEXT = 'roost/shared-daemon/1'
 export const sharedDaemonHelloShape = shape.record({
   node: shape.peerId,
   nodeName: shape.text(256),
+  /** Optional, so that a guest can be told that a daemon without it needs a restart. */
+  version: shape.optional(shape.text(64)),
   grid: shape.record({ name: shape.text(64), fingerprint: shape.text(64) }),
   /** The signature under `HELLO_CONTEXT`, in base64url. */
   proof: shape.text(86),

@@ -6,6 +6,7 @@ import {
   API_SOCKET_NAME,
   fetchFor,
   fetchStatus,
+  requireSameVersion,
   socketFetch,
   startHelper,
   loadParentJob,
@@ -59,6 +60,8 @@ export async function apiServe(session: Session, _args: readonly string[], { for
       const fetch = await fetchFor(dataDir, options)
       const relay = await fetchFor(dataDir, { ...options, returnsErrors: true })
       const daemon = chosenDaemonIn(dataDir) ?? (await fetchStatus(fetch))
+      // A daemon starts this process from the files that are installed now, which an upgrade may have replaced.
+      if ('id' in daemon) requireSameVersion(daemon, host)
       const node = 'id' in daemon ? daemon.id : daemon.node
       const { resume } = await session.settings()
       return { fetch, relay, node, fingerprint: daemon.grid.fingerprint, userDir, stateDir, resume, hasMember: true }
@@ -114,13 +117,7 @@ async function directoryOf(session: Session): Promise<string> {
 }
 
 async function ownEndpoint(session: Session, dataDir: string): Promise<ApiEndpoint> {
-  const { api } = await get<Status>(session, '/v1/status').catch((cause: unknown) => {
-    if (asRoostError(cause).code !== 'ROUTE_NOT_FOUND') throw cause
-    throw new RoostError('ROUTE_NOT_FOUND', 'the running daemon is an older version, which has no plain API', {
-      cause,
-      hint: 'restart it: `roost down`, then `roost up --detach`',
-    })
-  })
+  const { api } = await get<Status>(session, '/v1/status')
   const token = readFileSync(join(dataDir, TOKEN_NAME), 'utf8').trim()
   return { socket: join(dataDir, SOCKET_NAME), url: `${api}/v1`, token }
 }

@@ -157,7 +157,8 @@ async function daemonChecks(
   } catch (thrown) {
     const error = asRoostError(thrown)
     const runs = error.code !== 'DAEMON_UNREACHABLE'
-    const state = runs ? 'failed' : 'warning'
+    // The local checks are meant to run between an upgrade and the restart.
+    const state = runs && error.code !== 'DAEMON_VERSION_MISMATCH' ? 'failed' : 'warning'
     return { runs, checks: [{ name: 'daemon', state, detail: error.message, hint: error.hint }] }
   }
 }

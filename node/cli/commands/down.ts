@@ -4,7 +4,6 @@ import type { LendingReport } from '../../lending/index.ts'
 import type { Flags } from '../action.ts'
 import { get } from '../request.ts'
 import { commandPrefix, type Session } from '../session.ts'
-import { loadOutageFilter } from './old-departure.ts'
 import { refuseUnnamedDev } from './own-daemon.ts'
 
 /** `roost down`: stops the daemon. Local units keep running, and the daemon adopts them when it starts again. */
@@ -16,9 +15,9 @@ export async function down(session: Session, _operands: readonly string[], { han
   )
   // A client lends nothing, and has no offer.
   const lending = await get<LendingReport>(session, '/node/offer').catch(() => undefined)
-  const isOutage = await loadOutageFilter(session)
-  const stopped = await stopDaemon(session.fetch, handOver ? '/shutdown?handOver=true' : '/shutdown')
-  const status = { ...stopped, unavailable: stopped.unavailable.filter(isOutage) }
+  const status = await (handOver
+    ? stopDaemon(session.fetch, '/shutdown?handOver=true')
+    : stopDaemon(session.fetchAnyVersion, '/shutdown'))
   session.output.document({ id: status.id, name: status.name, pid: status.pid, unavailable: status.unavailable })
   session.output.line(`${status.name} is down`)
   const roost = commandPrefix(session.globals)

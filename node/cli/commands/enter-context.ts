@@ -71,7 +71,7 @@ async function contextInGrid(session: Session, { fingerprint }: Grid): Promise<s
 async function warnOfUnisolatedJobs(session: Session): Promise<void> {
   for (const { name } of readContexts(session.host.env).contexts) {
     const report = await findIsolationRoute(session)
-      .then(({ route }) => get<{ state: string }>(session.inContext(name), route))
+      .then(({ route }) => get<{ state: string }>({ fetch: session.inContext(name).fetchAnyVersion }, route))
       .catch(() => undefined)
     if (report?.state === 'off' || report?.state === 'legacy')
       session.output.progress(

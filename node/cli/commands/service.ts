@@ -2,13 +2,13 @@ import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { EXIT, RoostError } from '../../../overlay/index.ts'
-import { describeFailedPlugins, makeDataDir } from '../../client/index.ts'
+import { describeFailedPlugins, makeDataDir, versionMismatch } from '../../client/index.ts'
 import { hasGrid, LOG_NAME, requireNotGuest } from '../../data/index.ts'
 import * as services from '../../service/index.ts'
 import { findService, managerOf, type Launch, type Service, type ServiceDefinition } from '../../service/index.ts'
 import type { Flags } from '../action.ts'
 import { QuietExit } from '../failure.ts'
-import { createSession, type Session } from '../session.ts'
+import { commandPrefix, createSession, type Session } from '../session.ts'
 import { findSetupProblems, SETUP_HINT } from './boot.ts'
 import { runningDaemon } from './own-daemon.ts'
 import { startService } from './service-start.ts'
@@ -74,7 +74,7 @@ async function apply(
       `${target.account?.name ?? 'this machine'} is not in a grid yet, so the service has not started; run \`roost join TICKET\` or \`roost up --detach\``,
       'warning',
     )
-  else if (flags['start'] && (isChanged || !(await inspect(service)).isRunning)) {
+  else if (flags['start'] && (isChanged || !(await isCurrent(session, service)))) {
     await start(session, service)
     isChanged = true
   }
@@ -196,19 +196,28 @@ async function start(session: Session, service: Service): Promise<void> {
     })
 }
 
-async function inspect(service: Service): Promise<services.ServiceState & { isRunning: boolean; daemon: string }> {
+/** Returns whether the service runs a daemon of this version. */
+async function isCurrent({ host }: Session, service: Service): Promise<boolean> {
+  const { isRunning, version } = await inspect(service)
+  return isRunning && version === host.version
+}
+
+async function inspect(
+  service: Service,
+): Promise<services.ServiceState & { isRunning: boolean; daemon: string; version?: string }> {
   const state = await managerOf(service).state(service)
   const running = await runningDaemon(service.dataDir).catch(() => undefined)
   if (!running) return { ...state, isRunning: false, daemon: state.pid ? 'not responding' : 'not running' }
   const isRunning = running.pid === state.pid
   const outside = isRunning ? '' : ', outside the service; hand it over with `roost service restart`'
-  return { ...state, isRunning, daemon: `${running.name} in ${running.grid.name}, process ${running.pid}${outside}` }
+  const daemon = `${running.name} in ${running.grid.name}, process ${running.pid}${outside}`
+  return { ...state, isRunning, daemon, version: running.version }
 }
 
 /** Prints the state of a service, and returns whether it is running. */
-async function report({ output, host }: Session, service: Service, extra: object = {}): Promise<boolean> {
+async function report({ output, host, globals }: Session, service: Service, extra: object = {}): Promise<boolean> {
   const { name, manager, scope, dataDir } = service
-  const { daemon, ...state } = await inspect(service)
+  const { daemon, version, ...state } = await inspect(service)
   const files = managerOf(service).paths(service)
   const { flags = {}, config, env = {} } = services.readLaunch(dataDir) ?? {}
   const kept = [
@@ -222,6 +231,10 @@ async function report({ output, host }: Session, service: Service, extra: object
   output.line(`daemon   ${daemon}`)
   if (kept.length > 0) output.line(`keeps    ${kept.join(' ')}`)
   output.line(`log      ${join(dataDir, LOG_NAME)}`)
+  if (version !== undefined && version !== host.version) {
+    const { message, hint } = versionMismatch(version, { version: host.version, command: commandPrefix(globals) })
+    output.progress(`warning: ${message}; ${hint}`, 'warning')
+  }
   if (manager === 'systemd' && state.startsAt === 'login')
     output.progress('warning: it stops when you log out, unless you run `sudo loginctl enable-linger $USER`', 'warning')
   if (services.isWsl(host.env))

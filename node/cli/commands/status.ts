@@ -1,9 +1,11 @@
 import { listRecovered } from '../../../lib/common/disk/index.ts'
 import { durationText, printableLine, timeText } from '../../../lib/terminal/index.ts'
 import type { MergesReport, NodeReport, SessionsReport, Status } from '../../api/index.ts'
+import { versionMismatch } from '../../client/index.ts'
+import { chosenDaemonIn } from '../../data/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get } from '../request.ts'
-import type { Session } from '../session.ts'
+import { commandPrefix, type Session } from '../session.ts'
 import { printMaintenance } from './maintenance.ts'
 import { stateText } from './nodes.ts'
 
@@ -17,7 +19,9 @@ const DETAILS_MS = 2_000
 /** Implements `roost status`. */
 export async function status(session: Session): Promise<void> {
   const { output } = session
-  const report = await withAllCells(session, await get<Status>(session, '/status'))
+  const reply = await get<Status>({ fetch: session.fetchAnyVersion }, '/status')
+  if (reply.version !== session.host.version) return reportOtherVersion(session, reply)
+  const report = await withAllCells(session, reply)
   const recovered = listRecovered([session.stateDir, report.dataDir])
   const merges = (await tryGet<MergesReport>(session, '/node/set-aside/merges'))?.merges ?? []
   output.document({
@@ -64,6 +68,22 @@ export async function status(session: Session): Promise<void> {
   output.line(`data     ${report.dataDir}`)
   for (const plugin of report.plugins)
     output.line(`plugin   ${plugin.name} ${plugin.state}${plugin.error ? `: ${plugin.error}` : ''}`)
+}
+
+/** Prints what the status of every version has. The command succeeds, because scripts use it to find a running daemon. */
+async function reportOtherVersion({ host, globals, output, location }: Session, report: Status): Promise<void> {
+  const { message, hint } = versionMismatch(report.version, {
+    version: host.version,
+    command: commandPrefix(globals),
+    sharedBy: chosenDaemonIn((await location()).dataDir)?.account,
+  })
+  const warning = `${message}; ${hint}`
+  output.document({ ...report, warnings: [warning, ...(report.warnings ?? [])] })
+  output.line(`node     ${report.name} (${report.id})`)
+  output.line(`grid     ${report.grid.name} (${report.grid.fingerprint.slice(0, 16)})`)
+  output.line(`warning  ${warning}`)
+  output.line(`daemon   ${report.version}, process ${report.pid}`)
+  output.line(`data     ${report.dataDir}`)
 }
 
 async function tryGet<Reply>(session: Session, path: string): Promise<Reply | undefined> {

@@ -2,12 +2,19 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { asRoostError, EXIT, parseTicket, RoostError, type AvailabilitySetting } from '../../../overlay/index.ts'
 import { unitDurationFlagMs } from '../../../lib/terminal/index.ts'
-import { describeProcess, makeDataDir, startDaemon, type StartedDaemon } from '../../client/index.ts'
+import {
+  describeProcess,
+  makeDataDir,
+  requireSameVersion,
+  startDaemon,
+  type StartedDaemon,
+} from '../../client/index.ts'
+import type { Status } from '../../api/index.ts'
 import type { Settings, SettingTexts } from '../../config/index.ts'
 import type { DaemonOptions } from '../../daemon/index.ts'
 import { QuietExit } from '../failure.ts'
 import type { Flags } from '../action.ts'
-import { createSession, isDataExplicit, type Session } from '../session.ts'
+import { commandPrefix, createSession, isDataExplicit, type Session } from '../session.ts'
 import { OFFER_FLAGS, readOfferFlags } from './offer-flags.ts'
 import { reportStart } from './start-report.ts'
 import { CLIENT_MARKER, hasGrid, requireNotGuest } from '../../data/index.ts'
@@ -181,12 +188,16 @@ export async function enableBoot(session: Session, dataDir: string): Promise<Roo
   return hint === undefined ? undefined : notAtBoot(detail, hint)
 }
 
-/** Returns the running daemon, or starts one: through its service, if it has one. */
+/** Returns the running daemon, or starts one: through its service, if it has one. Throws `DAEMON_VERSION_MISMATCH`. */
 export async function findOrStart(session: Session, settings: Settings, flags: Flags): Promise<StartedDaemon> {
   const { dataDir } = settings
   const offer = await readOfferFlags(flags)
+  const reuse = (status: Status): StartedDaemon => {
+    requireSameVersion(status, { version: session.host.version, command: commandPrefix(session.globals) })
+    return { pid: status.pid, status, wasRunning: true }
+  }
   const running = await runningDaemon(dataDir)
-  if (running) return { pid: running.pid, status: running, wasRunning: true }
+  if (running) return reuse(running)
   if (!isDataExplicit(session.globals, session.host.env)) await requireOwnDataDirectory(dataDir, session.host.env)
   const service = await startableService(session, dataDir)
   const isPlain =
@@ -207,7 +218,7 @@ export async function findOrStart(session: Session, settings: Settings, flags: F
       const pid = data?.['pid']
       const isAlive = (): boolean => typeof pid !== 'number' || describeProcess(pid) !== undefined
       const status = await waitForDaemon(dataDir, isAlive, session.signal)
-      return status ? { pid: status.pid, status, wasRunning: true } : startDetached(session, settings, flags)
+      return status ? reuse(status) : startDetached(session, settings, flags)
     },
   )
   return service && !started.wasRunning ? startService(session, service) : started

@@ -5,7 +5,13 @@ import { join } from 'node:path'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { HELLO_CONTEXT, Mutex, RoostError, toBase64url, type Runtime } from '../../../overlay/index.ts'
 import type { DaemonAudit } from '../../audit/index.ts'
-import { ownSharedDirectory, sharedSocketName, writeFileAtomic, type DataDirectory } from '../../data/index.ts'
+import {
+  ownSharedDirectory,
+  sharedSocketName,
+  stampSocket,
+  writeFileAtomic,
+  type DataDirectory,
+} from '../../data/index.ts'
 import {
   closeServer,
   GUEST_CONNECTIONS_COUNT_MAX,
@@ -32,6 +38,7 @@ interface Dependencies {
   readonly audit: Pick<DaemonAudit, 'refused'>
   readonly runtime: Pick<Runtime, 'self' | 'crypto'>
   readonly nodeName: string
+  readonly version: string
   readonly enrolment: Enrolment
   readonly intake: Intake
   readonly log: Log
@@ -85,14 +92,14 @@ export class SharedListener {
   }
 
   async #listen(): Promise<void> {
-    const { vo, runtime, nodeName, enrolment, intake, log } = this.#parts
+    const { vo, runtime, nodeName, version, enrolment, intake, log } = this.#parts
     const { self, crypto } = runtime
     // A cleaner of temporary files may have removed the socket.
     if (this.#open && existsSync(this.#open.path)) return
     await this.close()
     const path = join(directory(), sharedSocketName(self))
     const proof = toBase64url(crypto.sign(HELLO_CONTEXT, [process.getuid?.(), path]))
-    const hello = { node: self, nodeName, grid: { name: vo.name, fingerprint: vo.fingerprint }, proof }
+    const hello = { node: self, nodeName, version, grid: { name: vo.name, fingerprint: vo.fingerprint }, proof }
     const listener = guestListener(await this.#surface.promise, {
       self,
       trust: vo.trust,
@@ -105,6 +112,7 @@ export class SharedListener {
     server.maxConnections = CONNECTIONS_COUNT_MAX
     this.#open = { server, path }
     chmodSync(path, 0o666)
+    stampSocket(server, version)
   }
 }
 

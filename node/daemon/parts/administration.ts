@@ -27,7 +27,18 @@ export async function startAdministration(earlier: Hosting, cleanups: AsyncDispo
 
   const intake = new Intake()
   const enrolment = new Enrolment({ vo, nodeKey, network, discovery })
-  const guests = new SharedListener({ audit, data, vo, runtime, nodeName: options.name, enrolment, intake, log })
+  const { version } = earlier.dependencies
+  const guests = new SharedListener({
+    audit,
+    data,
+    vo,
+    runtime,
+    nodeName: options.name,
+    version,
+    enrolment,
+    intake,
+    log,
+  })
   const sessions = new DaemonSessions({ vo, link, network, discovery, enrolment, guests })
   const reconnection = new Reconnection({ options, network, discovery, vo, addressBook, log })
   cleanups.defer(await reconnection.start())

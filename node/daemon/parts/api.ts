@@ -45,6 +45,7 @@ export async function openApi(parts: Administered, cleanups: AsyncDisposableStac
     guests,
     tokens,
     apiPort: options.apiPort,
+    version: dependencies.version,
     log,
     vo,
   })

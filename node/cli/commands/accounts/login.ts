@@ -3,7 +3,7 @@ import type { Fetch, Member } from '../../../../overlay/contract/index.ts'
 import { asRoostError, isMemberName, RoostError, ticketPeer } from '../../../../overlay/index.ts'
 import type { LoginPermit, Plain, Ticket, TicketContact } from '../../../../overlay/index.ts'
 import { unitDurationFlagMs } from '../../../../lib/terminal/index.ts'
-import { fetchStatus, loadGuestClient, makeDataDir } from '../../../client/index.ts'
+import { fetchStatus, loadGuestClient, makeDataDir, requireSameVersion } from '../../../client/index.ts'
 import { decode, encode } from '../../../codec/index.ts'
 import { gridIn } from '../../../config/index.ts'
 import { chosenDaemonIn, GUEST_FILE, hasGrid, requireNotGuest, writeFileAtomic } from '../../../data/index.ts'
@@ -120,6 +120,7 @@ async function enterAsGuest(
   { ticket, flags, isJoin }: Omit<Entry, 'start'>,
 ): Promise<void> {
   const { node, nodeName, grid, account } = daemon
+  requireSameVersion(daemon, { version: session.host.version, sharedBy: account })
   const { userDir } = await session.settings()
   const current = await currentMember(
     (await loadGuestClient()).guestFetch(daemon, { userDir, env: session.host.env, signal: session.signal }),
