@@ -78,6 +78,8 @@ const BANS: Record<string, Ban[]> = {
   'aem/protocol/jobspec/*/**': [allExcept('../arrays', '../fields', '../../base')],
   'node/**': [...DAEMON, LIBP2P],
   'node/net/**': DAEMON,
+  'migrations/**': [folders(TOP), VIA_INDEX, VIA_OVERLAY_INDEX, LIBP2P],
+  'migrations/catalog/**': [folders(`lib node aem plugins ${TOP}`), VIA_INDEX, ...packagesExcept()],
   'node/main.ts': [folders(TOP), VIA_INDEX],
   'clients/typescript/**': [valuesFrom('../**', '!../../{overlay,lib/terminal,node/client,node/data}/index.ts')],
   'clients/web/**': [
@@ -158,7 +160,7 @@ export default {
     { files: TYPE_CYCLES, rules: { 'import/no-cycle': ['error', { ignoreTypes: true }] } },
     { files: ['overlay/contract/**'], rules: { 'typescript/consistent-type-imports': 'error' } },
     {
-      files: ['overlay/**', `${PROTOCOLS}/**`],
+      files: ['overlay/**', `${PROTOCOLS}/**`, 'migrations/catalog/**'],
       rules: {
         'no-restricted-globals': ['error', ...IMPURE_GLOBALS.split(' ')],
         'no-restricted-properties': [

@@ -30,6 +30,7 @@ export {
   type ReplicaRequest,
   type ReplicaStorage,
   type ReplicatedService,
+  type ServiceMigration,
   type ReplicaTimer,
   type SnapshotMeta,
   type StorageWrite,

@@ -31,8 +31,6 @@ import {
 export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply, Record<string, never>> {
   readonly command = logCommand
   readonly query = shape.record({}) as shape.Shape<Record<string, never>>
-  /** The host keys of a job's logins lie that deep. `ReplicaFormats` keeps such jobs from older replicas. */
-  readonly hasDeepCommands = true
   readonly #rows = new SnapshotTable<DefinedValue>(row, { checksWrites: true })
   readonly #listeners: LogListeners
   /** The length of each job's log. Rebuilt lazily after a snapshot is restored. */

@@ -1,5 +1,5 @@
 import { shape, type PeerId, type Plain } from '../../env/index.ts'
-import { DEEP_COMMAND_DEPTH_MAX, plain } from './plain.ts'
+import { COMMAND_DEPTH_MAX, plain } from './plain.ts'
 
 /** Log entries and the other persistent state of a replica. */
 
@@ -16,7 +16,7 @@ export interface Voter {
 export interface GroupConfiguration {
   readonly voters: readonly Voter[]
   readonly learners: readonly PeerId[]
-  /** The learners that have caught up and are kept as copies. Older releases ignore this field and those below. */
+  /** The learners that have caught up and are kept as copies. */
   readonly standbys?: readonly PeerId[]
   /** The member that keeps the last vote among equally available ones. It is normally the group's creator. */
   readonly home?: PeerId
@@ -42,8 +42,11 @@ export interface CommandContent {
 }
 
 export type EntryContent =
-  /** The no-op that starts a leader's term. Committing it establishes the commit index (dissertation 6.4). */
-  | { readonly type: 'begin' }
+  /**
+   * Starts a leader's term. Committing it establishes the commit index (dissertation 6.4). For `format`, see
+   * `ServiceMigration`.
+   */
+  | { readonly type: 'begin'; readonly format?: number }
   | { readonly type: 'members'; readonly configuration: GroupConfiguration }
   /** Opens a client session (dissertation 6.3). The entry's index is the session id. */
   | { readonly type: 'open'; readonly peer: PeerId }
@@ -91,7 +94,7 @@ const head = { index: shape.integer(1), term: shape.integer(1), atMs: shape.real
 
 /** Reads an entry, from a peer or from the disk. */
 export const readEntry: shape.Shape<Entry> = shape.union({
-  begin: shape.record(head),
+  begin: shape.record({ ...head, format: shape.optional(shape.integer()) }),
   members: shape.record({ ...head, configuration }),
   open: shape.record({ ...head, peer: shape.peerId }),
   command: shape.record({
@@ -100,7 +103,7 @@ export const readEntry: shape.Shape<Entry> = shape.union({
     session: shape.integer(),
     sequence: shape.integer(),
     settled: shape.integer(),
-    command: plain(COMMAND_WEIGHT_MAX, DEEP_COMMAND_DEPTH_MAX) as shape.Shape<NonNullable<Plain>>,
+    command: plain(COMMAND_WEIGHT_MAX, COMMAND_DEPTH_MAX) as shape.Shape<NonNullable<Plain>>,
   }),
 })
 

@@ -31,7 +31,7 @@ export {
   type ReplicaMessage,
 } from './messages.ts'
 export { REPLICA_DEFAULTS, type ReplicaOptions } from './options.ts'
-export { canonical, COMMAND_DEPTH_MAX, DEEP_COMMAND_DEPTH_MAX, plain, weigh } from './plain.ts'
+export { canonical, COMMAND_DEPTH_MAX, plain, weigh } from './plain.ts'
 export { replicaCallWire, type ReplicaReply, type ReplicaRequest } from './requests.ts'
 export {
   SERVICE_CHUNK_WEIGHT_MAX,
@@ -39,6 +39,7 @@ export {
   type ApplyContext,
   type DefinedValue,
   type ReplicatedService,
+  type ServiceMigration,
 } from './service.ts'
 export type { ChunkOutcome, ReplicaStorage, StagedSnapshot, StorageWrite, StoredReplica } from './storage.ts'
 export type { CommandHold } from './service.ts'

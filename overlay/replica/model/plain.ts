@@ -9,9 +9,7 @@ import { shape, type Shape } from '../../env/index.ts'
 /** The maximum nesting depth of a snapshot chunk. With its envelope it stays within the codec's limit. */
 export const PLAIN_DEPTH_MAX = 16
 /** The maximum nesting depth of a command, query or reply. It leaves headroom for storing one in a snapshot. */
-export const COMMAND_DEPTH_MAX = 10
-/** The limit for a service with `hasDeepCommands`. */
-export const DEEP_COMMAND_DEPTH_MAX = 11
+export const COMMAND_DEPTH_MAX = 11
 
 /** The weight of a value that is not serialisable or is nested too deeply. */
 const TOO_HEAVY = Infinity

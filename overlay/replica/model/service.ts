@@ -27,15 +27,14 @@ export type DefinedValue = Exclude<Plain, undefined>
 export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue, Query = Command> {
   /**
    * Validates a command before it enters the log, and again before it is applied. A replica stops at a logged command
-   * that this refuses, so a new version must accept those of all earlier ones.
+   * that this refuses, so a new version must accept those of all earlier ones, or have a `migration`.
    */
   readonly command: Shape<Command>
   readonly query: Shape<Query>
-  /** Allows 11 levels of nesting instead of 10. Replicas of release 0.2 and earlier cannot receive such a command. */
-  readonly hasDeepCommands?: boolean
+  readonly migration?: ServiceMigration<any, Reply>
   /**
-   * Runs on the leader before `admit`, and may return a command to log instead, for example to complete that of an
-   * older client. `busy` makes the client retry. It may throw like `admit`, and `id` is as for `hold`.
+   * Runs on the leader before `admit`, and may return a command to log instead, for example with receipts that
+   * the client lacks. `busy` makes the client retry. It may throw like `admit`, and `id` is as for `hold`.
    */
   rewrite?(command: Command, peer: PeerId, id: string): Command | 'busy' | undefined
   /**
@@ -76,6 +75,22 @@ export interface ReplicatedService<Command = DefinedValue, Reply = DefinedValue,
    * last chunk is loaded.
    */
   restore(): (chunk: DefinedValue) => void
+}
+
+/**
+ * Converts a service's state to a new format. Replicas stop at different positions, so none can do that when it starts.
+ * Instead, the entry that begins a leader's term names the leader's format, and every replica migrates at the first
+ * entry that raises it. Commands before that entry keep the rules under which they were logged.
+ */
+export interface ServiceMigration<Command, Reply> {
+  /** Today's format. A group is in format 0 until an entry names one. */
+  readonly format: number
+  /** Validates a command that was logged in an earlier format. */
+  readonly command: Shape<Command>
+  /** Applies such a command as the release that logged it did. */
+  apply(command: Command, context: ApplyContext): Reply
+  /** Converts the state. It must be deterministic, and must not throw. */
+  run(): void
 }
 
 /**

@@ -156,7 +156,7 @@ export function promote(configuration: GroupConfiguration, fresh: readonly Voter
 export function addStandbys(configuration: GroupConfiguration, fresh: readonly Voter[]): GroupConfiguration {
   const { voters, standbys = [], incarnations = [], home = voters[0]?.peer } = configuration
   const peers = fresh.map(({ peer }) => peer)
-  // An older leader may have changed the standbys without these.
+  // A stored configuration may have incarnations of members that are no longer standbys.
   const kept = incarnations.filter(({ peer }) => standbys.includes(peer) && !peers.includes(peer))
   return {
     ...configuration,

@@ -55,7 +55,8 @@ export class Leader {
   /** Appends the term's no-op entry, which commits all earlier entries (paper 5.4.2, dissertation 6.4). */
   begin(): void {
     this.#syncFollowers()
-    this.#append({ type: 'begin' })
+    const format = this.#core.machine.service.migration?.format
+    this.#append({ type: 'begin', ...(format !== undefined && { format }) })
   }
 
   /** Sends each follower its pending entries as a batch. */

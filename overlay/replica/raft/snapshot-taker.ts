@@ -35,8 +35,10 @@ export class SnapshotTaker {
     if (this.#pending || isRestoring || machine.appliedIndex <= (snapshot?.index ?? 0)) return
     const { compactWeightMin, compactWeightMax, logWeightMax, keepWeight } = options
     const due = Math.min(Math.max(snapshot?.weight ?? 0, compactWeightMin), compactWeightMax)
-    if (log.weight < (isNeeded ? logWeightMax : due + (snapshot ? keepWeight : 0))) return
-    this.#begin()
+    // After a migration, a snapshot spares later releases from replaying the former format.
+    const hasMigrated = machine.migratedIndex > (snapshot?.index ?? 0)
+    if (log.weight >= (isNeeded ? logWeightMax : due + (snapshot ? keepWeight : 0)) || (hasMigrated && !isNeeded))
+      this.#begin()
   }
 
   /** Aborts the snapshot in progress. */

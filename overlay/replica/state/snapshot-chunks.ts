@@ -4,11 +4,11 @@ import { plain, SERVICE_CHUNK_WEIGHT_MAX, weigh, type DefinedValue } from '../mo
 import type { ResultRow, SessionRow } from './sessions.ts'
 
 /**
- * A snapshot holds the group time, the sessions, their cached results and the service's state, in that order. The
+ * A snapshot holds the group time and the service's format, the sessions, their cached results and the service's state, in that order. The
  * results can take many megabytes, so they are chunked separately from their sessions.
  */
 export type SnapshotChunk =
-  | { readonly type: 'time'; readonly atMs: number }
+  | { readonly type: 'time'; readonly atMs: number; readonly format?: number }
   | { readonly type: 'sessions'; readonly rows: readonly SessionRow[] }
   | { readonly type: 'results'; readonly results: readonly ResultRow[] }
   | { readonly type: 'service'; readonly chunk: DefinedValue }
@@ -21,7 +21,7 @@ const integer = shape.integer()
 const given = plain(SERVICE_CHUNK_WEIGHT_MAX) as shape.Shape<NonNullable<DefinedValue>>
 
 export const readSnapshotChunk = shape.union({
-  time: shape.record({ atMs: shape.real }),
+  time: shape.record({ atMs: shape.real, format: shape.optional(integer) }),
   sessions: shape.record({
     rows: shape.list(
       shape.record({ session: integer, peer: shape.peerId, usedMs: shape.real, settled: integer }),
@@ -36,12 +36,12 @@ export const readSnapshotChunk = shape.union({
 
 /** Yields the chunks of a snapshot. An oversized chunk is a bug in the service and throws `INTERNAL`. */
 export function* snapshotChunks(
-  atMs: number,
+  { atMs, format }: { readonly atMs: number; readonly format: number },
   rows: readonly SessionRow[],
   results: readonly ResultRow[],
   service: Iterable<DefinedValue>,
 ): Generator<SnapshotChunk, void> {
-  yield { type: 'time', atMs }
+  yield { type: 'time', atMs, ...(format > 0 && { format }) }
   for (const some of packed(rows)) yield { type: 'sessions', rows: some }
   for (const some of packed(results)) yield { type: 'results', results: some }
   for (const chunk of service) {

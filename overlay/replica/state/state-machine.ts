@@ -1,9 +1,8 @@
-import type { PeerId } from '../../env/index.ts'
+import { shape, type PeerId } from '../../env/index.ts'
 import { asRoostError, RoostError } from '../../error/index.ts'
 import {
   canonical,
   COMMAND_DEPTH_MAX,
-  DEEP_COMMAND_DEPTH_MAX,
   COMMAND_WEIGHT_MAX,
   weigh,
   type AnyService,
@@ -22,6 +21,10 @@ export class StateMachine {
   readonly #storedIndex: number
   #appliedIndex = 0
   #atMs = 0
+  /** The format of the service's state; see `ServiceMigration`. */
+  #format = 0
+  #isEmpty = true
+  #migratedIndex = 0
 
   /** `storedIndex` is the last index in the log that the replica has recovered. */
   constructor(service: AnyService, storedIndex = 0) {
@@ -37,6 +40,11 @@ export class StateMachine {
     return this.#appliedIndex
   }
 
+  /** The index of the entry at which this replica migrated a stored state in this run, or 0. */
+  get migratedIndex(): number {
+    return this.#migratedIndex
+  }
+
   /** The group's time at the last entry applied. */
   get atMs(): number {
     return this.#atMs
@@ -45,8 +53,7 @@ export class StateMachine {
   /** Validates and normalises a command for the log. Throws `MESSAGE_MALFORMED` or `MESSAGE_TOO_LARGE`. */
   checkCommand(command: unknown): DefinedValue {
     const known: DefinedValue = this.#service.command(command, 'command')
-    const depthMax = this.#service.hasDeepCommands ? DEEP_COMMAND_DEPTH_MAX : COMMAND_DEPTH_MAX
-    if (weigh(known, depthMax) > COMMAND_WEIGHT_MAX)
+    if (weigh(known, COMMAND_DEPTH_MAX) > COMMAND_WEIGHT_MAX)
       throw new RoostError('MESSAGE_TOO_LARGE', `the command exceeds the limit of ${COMMAND_WEIGHT_MAX} bytes`)
     const logged = canonical(known) as DefinedValue
     // A validator that refuses its own result would stop every replica.
@@ -82,10 +89,12 @@ export class StateMachine {
 
   /**
    * Applies the next entry. Returns undefined for entries that did not come from a client. Throws `REPLICA_OUTDATED`,
-   * and changes nothing, if the service cannot read the command: other replicas may have applied it.
+   * and changes nothing, if the service cannot read the entry: other replicas may have applied it.
    */
   apply(entry: Entry): Outcome | undefined {
-    const command = entry.type === 'command' ? this.#readLogged(entry.command, entry.index) : undefined
+    const command = this.#readLogged(entry)
+    if (entry.type === 'begin') this.#migrate(entry)
+    if (entry.type === 'command') this.#isEmpty = false
     this.#appliedIndex = entry.index
     this.#atMs = Math.max(this.#atMs, entry.atMs)
     if (entry.type === 'open') return this.#sessions.open(entry.index, entry.peer, this.#atMs)
@@ -106,7 +115,12 @@ export class StateMachine {
   /** Returns the current state in chunks, unaffected by later entries. Exhaust the iterator or call its `return`. */
   snapshot(): Iterator<SnapshotChunk, void> {
     const { rows, results } = this.#sessions.copy()
-    return snapshotChunks(this.#atMs, rows, results, startEagerly(this.#service.snapshot()))
+    return snapshotChunks(
+      { atMs: this.#atMs, format: this.#format },
+      rows,
+      results,
+      startEagerly(this.#service.snapshot()),
+    )
   }
 
   /**
@@ -115,6 +129,7 @@ export class StateMachine {
    */
   restore(index: number): { take(chunk: unknown): void; finish(): void } {
     this.#sessions.clear()
+    this.#isEmpty = false
     const takeServiceChunk = this.#service.restore()
     return {
       take: (value) => {
@@ -122,7 +137,10 @@ export class StateMachine {
         if (chunk.type === 'service') takeServiceChunk(chunk.chunk)
         else if (chunk.type === 'sessions') for (const row of chunk.rows) this.#sessions.restore(row)
         else if (chunk.type === 'results') for (const row of chunk.results) this.#sessions.restoreResult(row)
-        else this.#atMs = chunk.atMs
+        else {
+          this.#format = this.#knownFormat(chunk)
+          this.#atMs = chunk.atMs
+        }
       },
       finish: () => {
         this.#appliedIndex = index
@@ -130,10 +148,31 @@ export class StateMachine {
     }
   }
 
-  #readLogged(command: DefinedValue, index: number): unknown {
+  /** Reads and applies logged commands: the service, or its migration until that has run. */
+  get #rules(): Pick<AnyService, 'command' | 'apply'> {
+    const { migration } = this.#service
+    return migration && this.#format < migration.format ? migration : this.#service
+  }
+
+  #migrate({ format = 0, index }: Entry & { readonly type: 'begin' }): void {
+    if (format <= this.#format) return
+    this.#format = format
+    const { migration } = this.#service
+    if (format !== migration?.format) return
+    migration.run()
+    if (!this.#isEmpty) this.#migratedIndex = index
+  }
+
+  #knownFormat({ format = 0 }: { readonly format?: number }): number {
+    return shape.integer(0, this.#service.migration?.format ?? 0)(format, 'format')
+  }
+
+  #readLogged(entry: Entry): unknown {
     try {
-      return this.#service.command(command, 'command')
+      if (entry.type === 'begin') this.#knownFormat(entry)
+      return entry.type === 'command' ? this.#rules.command(entry.command, 'command') : undefined
     } catch (cause) {
+      const { index } = entry
       const reason = asRoostError(cause).message
       throw new RoostError('REPLICA_OUTDATED', `this version cannot read entry ${index} of the log: ${reason}`, {
         cause,
@@ -144,7 +183,7 @@ export class StateMachine {
 
   #applyCommand(command: unknown, peer: PeerId, index: number): Result {
     return resultOf(() =>
-      this.#service.apply(command, {
+      this.#rules.apply(command, {
         index,
         atMs: this.#atMs,
         peer,

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { RoostError, shape, type PeerId } from '../../../overlay/index.ts'
 import {
   GROUP_COUNT_MAX,
@@ -111,6 +111,37 @@ describe('the groups of a node', () => {
     const failure = older!.events.find(({ type }) => type === 'failed')
     expect(failure).toMatchObject({ error: { code: 'REPLICA_OUTDATED' } })
     expect(await send({ type: 'append', key: 'a', text: 'er' })).toEqual({ type: 'done', result: 'newer' })
+  })
+
+  test('migrate once, at the first entry of an upgraded leader, and then take a snapshot', async () => {
+    const grid = new Grid(3)
+    const [leader, ...others] = grid.nodes
+    leader!.create('group', others)
+    await grid.sim.run(10_000)
+    await (
+      await grid.openSession(leader!)
+    )({ type: 'put', key: 'a', text: 'stored' })
+    await grid.sim.run(2_000)
+    const cores = grid.nodes.map(({ replicas }) => replicas.replica('group')!.core)
+    const runs = cores.map(({ machine: { service } }) => {
+      const run = vi.fn()
+      Object.assign(service, { migration: { format: 1, command: service.command, apply: vi.fn(), run } })
+      return run
+    })
+    expect(cores.map(({ snapshot }) => snapshot)).toEqual([undefined, undefined, undefined])
+
+    for (const [from, to] of [
+      [leader!, others[0]!],
+      [others[0]!, leader!],
+    ] as const) {
+      await grid.ask(from.id, from, { type: 'hand-over', group: 'group', to: to.id })
+      await grid.sim.run(5_000)
+      expect(to.replicas.status('group')!.role).toBe('leader')
+    }
+    expect(runs.map((run) => run.mock.calls.length)).toEqual([1, 1, 1])
+    for (const { snapshot, machine } of cores) expect(snapshot!.index).toBeGreaterThanOrEqual(machine.migratedIndex)
+    const send = await grid.openSession(leader!)
+    expect(await send({ type: 'append', key: 'a', text: '!' })).toEqual({ type: 'done', result: 'stored!' })
   })
 
   test('refuse a command that their own validator could not read back', async () => {

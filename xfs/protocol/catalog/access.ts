@@ -1,5 +1,4 @@
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
-import { MASK_FORMAT } from './format.ts'
 import type { Inode } from './rows.ts'
 
 /** The permission bits for each kind of access to an inode. */
@@ -74,15 +73,11 @@ type NumberedChange = Omit<AccessChange, 'member'> & { readonly member?: number 
 /**
  * Returns what a new inode inherits from its directory: the group, as on BSD, and the default ACL. The requested mode
  * limits the result. A mode such as 0644 has been through the umask and is not meant as a mask, so if any group bit is
- * set, the owner's bits count too. Before `MASK_FORMAT`, all bits do.
+ * set, the owner's bits count too.
  */
-export function inherited(
-  { defaults, group }: Inode,
-  { type, mode }: Pick<Inode, 'type' | 'mode'>,
-  format: number,
-): Access {
+export function inherited({ defaults, group }: Inode, { type, mode }: Pick<Inode, 'type' | 'mode'>): Access {
   if (!defaults || type === 'link') return { mode, ...(group && { group }) }
-  const wanted = (mode & 0o070) === 0 ? mode : mode | (format >= MASK_FORMAT ? (mode >> 3) & 0o070 : 0o070)
+  const wanted = (mode & 0o070) === 0 ? mode : mode | ((mode >> 3) & 0o070)
   const given = { mode: wanted & (~0o777 | defaults.mode), members: defaults.members, ...(group && { group }) }
   return type === 'directory' ? { ...given, defaults } : given
 }

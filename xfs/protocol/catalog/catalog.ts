@@ -151,9 +151,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly #scans = new ReferenceScans()
   readonly #allowances: CatalogAllowances | undefined
 
-  constructor(host: CatalogHost & { readonly allowances?: CatalogAllowances | undefined }) {
+  constructor(
+    host: CatalogHost & { readonly allowances?: CatalogAllowances | undefined },
+    state: CatalogState = new CatalogState(host),
+  ) {
     this.#allowances = host.allowances
-    this.#state = new CatalogState(host)
+    this.#state = state
     this.#readLeases = new ReadLeases(this.#state)
     this.#uses = new ObjectUses(this.#state)
     this.rows = this.#state.rows
@@ -250,10 +253,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const { atMs, peer } = context
     if (command.type === 'found') return createVolume(this.#state, command, { peer, atMs })
     if (command.type === 'dissolve') return dissolveCatalog(this.#state, command)
-    const before = this.#state.requireVolume()
-    requireCurrentReceipts(before, command, atMs)
-    const format = formatOf(command)
-    if (format > formatInUse(before)) this.rows.volume.set('', { ...before, format })
+    requireCurrentReceipts(this.#state.requireVolume(), command, atMs)
     const index = this.#state.nextSerial(context.index)
     this.#state.atMs = atMs
     expireMountLeases(this.#state)
@@ -516,8 +516,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.rows.dissolved.size > 0 ? this.volumeIds : undefined
   }
 
-  blank(): Catalog {
-    return new Catalog({ ...this.#state.host, audit: undefined, allowances: undefined })
+  protected get state(): CatalogState {
+    return this.#state
   }
 
   /** The volume's record, or undefined if the volume has not been created or was removed. */
@@ -612,9 +612,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.#state.peers.forget()
     const load = this.rows.restore()
     return (chunk) => {
-      this.maps.forget()
-      this.tree.forget()
-      this.#state.trash.forget()
+      this.#state.forget()
       load(chunk)
     }
   }

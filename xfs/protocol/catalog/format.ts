@@ -86,8 +86,8 @@ function needsFormat4(change: MountChange): boolean {
 }
 
 /** Returns the format that a node must read to hold a replica of this volume's catalog. */
-export function formatInUse(volume: Volume | undefined): number {
-  return volume?.format ?? (volume?.heirs ? 2 : 1)
+export function formatInUse(_volume: Volume | undefined): number {
+  return CATALOG_FORMAT
 }
 
 export function catalogOutdated(name: string, machines: readonly string[] = []): RoostError {

@@ -1,11 +1,13 @@
 export { ACCESS_COUNT_MAX, accessChangesFor, commonMode, PRIVATE_MODE, withoutStrayMask } from './access.ts'
 export { withMemberNames } from './refusals.ts'
 export { ARCHIVED_COUNT_MAX, type ArchiveEntry } from './archive-messages.ts'
-export { receiptsIn, type Receipts } from './fence.ts'
+export { expiredReceipts, receiptsIn, type Receipts } from './fence.ts'
 export { SUBTREE_NUMBERS_COUNT, SUBTREE_TYPES, type SubtreePage } from './subtree.ts'
 export { signersOf } from './attested.ts'
 export { Catalog } from './catalog.ts'
-export type { CatalogHost } from './handlers/index.ts'
+export { CatalogState, type CatalogHost } from './handlers/index.ts'
+export { Trash, type Lineage } from './history/index.ts'
+export type { Access } from './access.ts'
 export { isFieldName } from './inode-scope.ts'
 export type { ExtentPosition } from './file-maps.ts'
 export { countDegraded, REPLACED_COUNT_MAX, type Health, type IsCopyLost } from './health.ts'
@@ -69,9 +71,9 @@ export { requireSigned, signedAuthorizationShape, USE_ACTION, type SignedAuthori
 export { GROUP_MEMBERS_COUNT_MAX } from './member-groups.ts'
 export { FILES_POLICY_SCHEMA, creationRequest, policyRequest } from './vo-policy.ts'
 export type { Growth } from './growth.ts'
-export type { Inode } from './rows.ts'
+export type { Inode, Rows, Trashed } from './rows.ts'
 export { changesTree } from './read-leases.ts'
-export { ROOT } from './tree.ts'
+export { ROOT, Tree } from './tree.ts'
 export {
   CATALOG_FORMAT,
   catalogOutdated,

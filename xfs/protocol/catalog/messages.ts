@@ -77,7 +77,6 @@ const treeCommands = <Fields extends Record<string, shape.Shape<any>>>(fields: F
   /** Creates a hard link. */
   link: shape.record({ ...fields, from: place, to: place }),
   rename: shape.record({ ...fields, from: place, to: place }),
-  /** Older replicas may ignore `remover`, because the trash records it only from format 6 on. */
   remove: shape.record({ ...fields, place, isDirectory: shape.boolean, remover: shape.optional(number) }),
 })
 /** The maximum number of changes in a batch, which blocks other commands for 1 to 2 ms. */
@@ -199,9 +198,9 @@ export const catalogCommand = shape.union({
   tidy: shape.record(by),
   /**
    * Like `tidy`, for a full store: keeps the maps of deleted files for only `keptMs`, and the trash on that store for
-   * `trashKeptMs` (older stores omit it). Older replicas may ignore that field, because their volumes have no trash.
+   * `trashKeptMs`.
    */
-  purge: shape.record({ ...by, id: text, keptMs: number, trashKeptMs: shape.optional(number) }),
+  purge: shape.record({ ...by, id: text, keptMs: number, trashKeptMs: number }),
   /** Voids the receipts that stores have issued so far; see fence.ts. */
   fence: shape.record({ ...by, id: text }),
   /** Gives up an upload or a draft. */

@@ -1,5 +1,4 @@
 import type { FileMaps } from './file-maps.ts'
-import { formatInUse, HISTORY_FORMAT } from './format.ts'
 import type { CatalogCommand } from './messages.ts'
 import { Pins } from './pins.ts'
 import { posixError } from './posix.ts'
@@ -108,7 +107,7 @@ export class Retention {
         continue
       }
       this.setEnd(resolved, Math.max(...pins.map(({ untilMs }) => untilMs)))
-      if (formatInUse(this.#rows.volume.get('')) >= HISTORY_FORMAT) this.#rows.overdue.set(key, Math.floor(atMs))
+      this.#rows.overdue.set(key, Math.floor(atMs))
     }
     return Math.max(pinsCount, keys.length) < countMax
   }

@@ -66,16 +66,13 @@ export interface Volume extends Tuning {
   readonly quotaBytes?: number
   /** Identifies the key of an encrypted volume without revealing anything about it. */
   readonly keyId?: Uint8Array
-  /**
-   * Whether commands must carry store signatures and the catalog replicas' key. Unset in volumes created by older
-   * versions, whose logs have neither and are replayed at every start.
-   */
+  /** Whether commands must carry store signatures and the catalog replicas' key. Off in an offline branch. */
   readonly isAttested?: boolean
   /** The number of times that capabilities have been revoked. Absent if zero. */
   readonly epoch?: number
   readonly usedBytes: number
   readonly nextInode: number
-  /** The catalog's format, from 3 on; see format.ts. */
+  /** Present only before the migration; see migrations/catalog/. */
   readonly format?: number
   /** The last number that `CatalogState.nextSerial` has returned. */
   readonly serial?: number

@@ -1,7 +1,6 @@
 import { RoostError } from '../../../overlay/index.ts'
-import { mayUse, STICKY, type Permissions, type Right } from './access.ts'
+import { inherited, mayUse, STICKY, type Access, type Permissions, type Right } from './access.ts'
 import { EntryNames, type EntryName } from './entry-names.ts'
-import { CONTENTS_TIME_FORMAT, formatInUse } from './format.ts'
 import { LINKS_COUNT_MAX, namesOf, SNAPSHOTS_NAME, wantsDirectory, withoutSlash } from './path.ts'
 import { posixError } from './posix.ts'
 import type { Place } from './messages.ts'
@@ -96,14 +95,19 @@ export class Tree {
   setInode(number: number, inode: Inode): void {
     const before = inode.type === 'directory' ? undefined : this.#rows.inodes.get(String(number))
     const isMetadata = before?.version === inode.version && before.changedMs !== inode.changedMs
-    const kept = isMetadata && this.#hasContentsTimes && { contentsMs: before.contentsMs ?? before.changedMs }
+    const kept = isMetadata && { contentsMs: before.contentsMs ?? before.changedMs }
     this.#rows.inodes.set(String(number), kept ? { ...inode, ...kept } : inode)
+  }
+
+  /** Returns the permissions of a new inode in a directory. */
+  inherit(directory: number, made: Pick<Inode, 'type' | 'mode'>): Access {
+    return inherited(this.inode(directory), made)
   }
 
   /** Records a change that counts as new contents although the version stays, such as a new name. */
   renew(number: number, atMs: number): void {
     const { contentsMs: _contentsMs, ...inode } = this.inode(number)
-    const isDated = inode.type === 'directory' && this.#hasContentsTimes
+    const isDated = inode.type === 'directory'
     this.#rows.inodes.set(String(number), { ...inode, changedMs: atMs, ...(isDated && { contentsMs: atMs }) })
   }
 
@@ -286,10 +290,6 @@ export class Tree {
     const inode = this.inode(directory)
     const times = { modifiedMs: atMs, changedMs: atMs }
     this.setInode(directory, { ...inode, ...times, linksCount: inode.linksCount + linksCount })
-  }
-
-  get #hasContentsTimes(): boolean {
-    return formatInUse(this.#volume) >= CONTENTS_TIME_FORMAT
   }
 
   get #volume(): Volume {

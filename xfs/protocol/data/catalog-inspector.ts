@@ -7,7 +7,8 @@ import {
   type PeerId,
   type Rebuilding,
 } from '../../../overlay/index.ts'
-import { BLOCK_BYTES, Catalog, type Extent, type Inode } from '../catalog/index.ts'
+import { StoredCatalog } from '../../../migrations/catalog/index.ts'
+import { BLOCK_BYTES, type Catalog, type Extent, type Inode } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, volumeNameOf } from '../objects.ts'
 import { currentFiles, earlierVersions, snapshotFiles } from './catalog-files.ts'
 import type { ChunkCipher } from './cipher.ts'
@@ -41,7 +42,7 @@ export class CatalogInspector implements GroupInspector<Catalog> {
 
   blank(): Catalog {
     const { runtime, trust, policy } = this.#host
-    return new Catalog({
+    return new StoredCatalog({
       runtime,
       vo: trust.vo,
       policy,

@@ -1,3 +1,4 @@
+import { StoredCatalog } from '../../../migrations/catalog/index.ts'
 import {
   asRoostError,
   BoundedMap,
@@ -13,7 +14,7 @@ import {
   type GrantRenewer,
 } from '../../../overlay/index.ts'
 import {
-  Catalog,
+  type Catalog,
   CATALOG_FORMAT,
   creationRequest,
   HISTORY_FORMAT,
@@ -121,7 +122,7 @@ export class Volumes {
       ...(mergeNotes && { mergeNotes }),
     }
     const make = (name: string): Catalog => {
-      const catalog: Catalog = new Catalog({
+      const catalog: Catalog = new StoredCatalog({
         runtime,
         vo: trust.vo,
         audit: this.#host.audit,

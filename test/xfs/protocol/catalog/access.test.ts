@@ -87,7 +87,7 @@ describe('an ACL', () => {
     fixture.execute({ type: 'make-directory', ...place('/d/below'), mode: 0o755 })
     fixture.write('/d/below/f', 1)
     const { entry } = fixture.query({ type: 'look', ...place('/d/below/f'), isLink: false }) as never
-    expect(entry).toMatchObject({ mode: 0o670, members: { [OTHER]: 7 }, owner: OWNER })
+    expect(entry).toMatchObject({ mode: 0o660, members: { [OTHER]: 7 }, owner: OWNER })
     expect(entry).not.toHaveProperty('defaults')
     fixture.execute({ type: 'make-directory', ...place('/d/own'), mode: 0o700 })
     expect(() => fixture.query({ type: 'list', by: OTHER, ...place('/d/own'), after: '' })).toThrow(fails('EACCES'))

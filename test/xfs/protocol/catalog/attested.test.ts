@@ -40,7 +40,6 @@ test.each([2, 3, 7, 256])('the receipt for a parcel of %i objects counts only wi
   expect(write(hash, tree.proofOf(0))).toThrow('have signed')
   for (const proof of [tree.proofOf(1), tree.proofOf(0).subarray(1), new Uint8Array()])
     expect(write(objects[0]!.hash, proof)).toThrow('have signed')
-  expect(fixture.catalog.volume?.format).toBe(6)
 })
 
 test('only catalog replicas can declare a copy lost', () => {

@@ -1,19 +1,12 @@
-import {
-  CATALOG_FORMAT,
-  catalogReply,
-  undelete,
-  type ReplyOf,
-  type UndeleteRequest,
-} from '../../../../xfs/protocol/index.ts'
+import { catalogReply, undelete, type ReplyOf, type UndeleteRequest } from '../../../../xfs/protocol/index.ts'
 import { CatalogFixture, OWNER } from './catalog-fixture.ts'
 
 export const DAY_MS = 86_400_000
 
 /** A catalog with a trash. */
 export class History extends CatalogFixture {
-  constructor(format = CATALOG_FORMAT) {
+  constructor() {
     super()
-    this.execute({ type: 'upgrade', format })
     this.execute({ type: 'set-policy', trashMs: DAY_MS })
   }
 

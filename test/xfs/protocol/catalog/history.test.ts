@@ -3,7 +3,7 @@ import { seededRng } from '../../../../overlay/index.ts'
 import { CHANGES_COUNT_MAX } from '../../../../xfs/protocol/catalog/history/change-log.ts'
 import { TRASH_COUNT_MAX } from '../../../../xfs/protocol/catalog/history/trash.ts'
 import { SLOW } from '../../../support/long-test.ts'
-import { CatalogFixture, foundIn, MIB, OTHER, STORE } from './catalog-fixture.ts'
+import { CatalogFixture, foundIn, OTHER } from './catalog-fixture.ts'
 import { DAY_MS, History } from './history-fixture.ts'
 
 const withCode = (code: string) => expect.objectContaining({ code })
@@ -199,12 +199,8 @@ test("only the leader makes automatic snapshots, once in a period and outside th
   expect(volume.catalog.rows.snapshots.size).toBe(1_001)
 })
 
-test.each([
-  [3, ['b']],
-  [4, []],
-])('in format %i, removing the pin of an expired file leaves %j', (format, paths) => {
+test('removing the pin of an expired file deletes it', () => {
   const volume = new CatalogFixture()
-  volume.execute({ type: 'upgrade', format })
   volume.write('/a', 1)
   volume.execute({ type: 'pin', place: { path: '/a' }, forMs: DAY_MS })
   volume.execute({ type: 'set-lifetime', place: { path: '/a' }, forMs: 1 })
@@ -214,18 +210,5 @@ test.each([
   volume.execute({ type: 'tidy' })
   volume.execute({ type: 'unpin', place: { path: '/b' }, isAll: false })
   volume.execute({ type: 'tidy' })
-  expect(foundIn(volume, 'true')).toEqual(paths)
-})
-
-test('an older store evicts only the oldest share of the trash, and none while it is idle', () => {
-  const volume = new History()
-  const paths = Array.from('abcdefghijklmnop', (name) => `/${name}`)
-  for (const path of paths) volume.write(path, MIB)
-  volume.remove(...paths)
-  volume.advance(3_600_000)
-  for (const keptMs of [300_000, 0]) {
-    const reply = volume.execute({ type: 'purge', by: STORE, id: volume.catalog.volume!.id, keptMs })
-    expect(reply).toMatchObject({ isAll: true })
-    expect(volume.trash().map(({ path }) => path)).toEqual(paths.slice(keptMs > 0 ? 0 : 2))
-  }
+  expect(foundIn(volume, 'true')).toEqual([])
 })

@@ -202,7 +202,6 @@ test("a key's time advances if a rename or a link gives it other contents, and n
     }
     return changedMs
   }
-  bucket.execute({ type: 'upgrade', format: 4 })
   for (const key of ['other', 'new/sub/f', 'cur/sub/f']) bucket.put(key, 3)
   link('/soft', 'cur/sub/f')
   const [before, other] = [timeOf('soft'), timeOf('other')]
@@ -217,7 +216,7 @@ test("a key's time advances if a rename or a link gives it other contents, and n
   expect(timeOf('soft')).toBeGreaterThan(after)
 })
 
-test.each([5, 6])("a key's time ignores changes of metadata from format 6 on: format %i", (format) => {
+test("a key's time ignores changes of metadata", () => {
   const bucket = new BucketFixture()
   const place = { path: '/d/f' }
   const timeOf = (key = 'd/f'): number => {
@@ -230,10 +229,8 @@ test.each([5, 6])("a key's time ignores changes of metadata from format 6 on: fo
     bucket.execute(command)
     return timeOf() > before
   }
-  bucket.execute({ type: 'upgrade', format: 5 })
   for (const key of ['other', 'linked', 'next/f', 'd/f']) bucket.put(key, 3)
   bucket.execute({ type: 'link', from: place, to: { path: '/backup' } })
-  bucket.execute({ type: 'upgrade', format })
   for (const command of [
     { type: 'set', place, mode: 0o644 },
     { type: 'set', place, modifiedMs: 1 },
@@ -241,7 +238,7 @@ test.each([5, 6])("a key's time ignores changes of metadata from format 6 on: fo
     { type: 'set-access', place, changes: [] },
     { type: 'remove', place: { path: '/backup' }, isDirectory: false },
   ] as const)
-    expect([command, advances(command)]).toEqual([command, format < 6])
+    expect([command, advances(command)]).toEqual([command, false])
   for (const command of [
     { type: 'put-key', key: 'd/f', sizeBytes: 3, source: dataOf(3, 1), note, modifiedMs: 1 },
     { type: 'set', place, sizeBytes: 2 },
@@ -262,7 +259,7 @@ test.each([5, 6])("a key's time ignores changes of metadata from format 6 on: fo
   bucket.execute({ type: 'rename', from: { path: '/next' }, to: { path: '/d' } })
   // The change log has forgotten the renames.
   using _ = vi.spyOn(ChangeLog.prototype, 'arrivalMsOf').mockReturnValue(0)
-  expect(timeOf() > linked).toBe(format === 6)
+  expect(timeOf()).toBeGreaterThan(linked)
   expect(advances({ type: 'set', place: { path: '/d' }, mode: 0o700 })).toBe(false)
 })
 

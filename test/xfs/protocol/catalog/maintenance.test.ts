@@ -86,7 +86,7 @@ test('a volume is not replaced, purged or dissolved by a command that was meant 
   const [id, word] = ['home-111111111111', signAuthorization(OWNER, { atMs: 2 })]
   const found = { type: 'found', id, word, secret: new Uint8Array(16), copiesCount: 1, quorumCount: 1 } as const
   expect(() => fixture.execute(found)).toThrow(fails('CONFLICT'))
-  expect(() => fixture.execute({ type: 'purge', id, by: STORE, keptMs: 0 })).toThrow(fails('CONFLICT'))
+  expect(() => fixture.execute({ type: 'purge', id, by: STORE, keptMs: 0, trashKeptMs: 0 })).toThrow(fails('CONFLICT'))
   // The leader has admitted this while the catalog was empty.
   const dissolve = { type: 'dissolve', by: STORE, atMs: 1, removedCount: 0 } as const
   expect(() => fixture.catalog.apply(dissolve, { index: 99, atMs: 0, peer: STORE })).toThrow(fails('CONFLICT'))

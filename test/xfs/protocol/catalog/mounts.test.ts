@@ -109,32 +109,6 @@ test('catalogs that are rebuilt from one state reuse neither inode numbers nor v
   for (const field of ['inode', 'version'] as const) expect(new Set(files.map((file) => file[field])).size).toBe(6)
 })
 
-describe('the format', () => {
-  test.each([[[3, 2]], [[3, 1]], [[3, undefined]]])('stays as it is while the replicas read %j', (formats) => {
-    const fixture = new CatalogFixture({ host: { replicaFormats: () => formats } })
-    expect(() => fixture.execute({ type: 'upgrade', format: 3 })).toThrow(withCode('CATALOG_OUTDATED'))
-    expect(() => mountOf(fixture)(create('a'))).toThrow(withCode('CATALOG_OUTDATED'))
-    fixture.write('/a', 1)
-    expect(fixture.catalog.volume).not.toHaveProperty('format')
-    expect(fixture.catalog.volume).not.toHaveProperty('serial')
-  })
-
-  test('stays at 3 for a mount, so that the second release can keep its replica', () => {
-    const fixture = new CatalogFixture({ host: { replicaFormats: () => [4, 3] } })
-    expect(() => fixture.execute({ type: 'upgrade', format: 4 })).toThrow(withCode('CATALOG_OUTDATED'))
-    expect(mountOf(fixture)(create('a')).outcomes).toEqual([2])
-    expect(fixture.catalog.volume).toMatchObject({ format: 3 })
-  })
-
-  test('once raised, is used while a replica is down', () => {
-    const formats: (number | undefined)[] = [3, 3]
-    const fixture = new CatalogFixture({ host: { replicaFormats: () => formats } })
-    fixture.execute({ type: 'upgrade', format: 3 })
-    formats[1] = undefined
-    expect(mountOf(fixture)(create('a')).outcomes).toEqual([2])
-  })
-})
-
 describe('a batch', () => {
   test('reports each outcome, and is applied once even by a replica restored from a snapshot', () => {
     const [first, second] = [new CatalogFixture(), new CatalogFixture()]

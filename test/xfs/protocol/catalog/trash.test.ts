@@ -191,7 +191,7 @@ test('a restored version is as closed as its file is now', async () => {
 })
 
 test('only an owner purges, and a tree only on request', async () => {
-  const volume = await play(new History(5), 'mkdir /d 777; write /d/a /d/a /d/a /d/b; rm /d/a /d/b')
+  const volume = await play(new History(), 'mkdir /d 777; write /d/a /d/a /d/a /d/b; rm /d/a /d/b')
   const purge = (path: string, more = {}) => purgeTrash(volume.session(), { path, ...more })
   expect((await purgeTrash(volume.session(OTHER), { path: '/d/b' })).failures).toEqual([
     { path: '/d/b', code: 'EPERM' },

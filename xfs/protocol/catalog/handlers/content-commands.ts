@@ -1,7 +1,6 @@
 import { RoostError, type ApplyContext } from '../../../../overlay/index.ts'
 import { requireAttested } from '../attested.ts'
 import type { EntryName } from '../entry-names.ts'
-import { formatInUse } from '../format.ts'
 import type { Attested, CatalogReply, Place } from '../messages.ts'
 import { wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
@@ -106,7 +105,7 @@ export function copyFile(
   if (tree === state.tree && target.inode === source.inode)
     throw posixError('EINVAL', source.path, 'source and destination are the same file')
   if (map !== undefined) state.maps.copy(map, index)
-  // S3's ETag and metadata describe the contents. Only catalogs of format 3 and later have them.
+  // S3's ETag and metadata describe the contents.
   const bytes = { sizeBytes, map: map && index, version: index, ...(note && { note }) }
   return commitContents(state, target, bytes, { mode: mode & 0o777, by, atMs, groupMs })
 }
@@ -210,7 +209,7 @@ export function setContents(
   state.changes.recordInode('write', number, atMs)
   state.retention.quota.use(bytes.sizeBytes - inode.sizeBytes, by)
   const times = { modifiedMs: atMs, changedMs: atMs }
-  const isReplaced = !isInPlace && inode.version > 0 && formatInUse(state.volume) >= 4
+  const isReplaced = !isInPlace && inode.version > 0
   state.tree.setInode(number, {
     ...inode,
     ...times,

@@ -1,6 +1,4 @@
 import { weigh, type PeerId } from '../../../../overlay/index.ts'
-import { volumeNameOf } from '../../objects.ts'
-import { catalogOutdated, formatInUse, HISTORY_FORMAT } from '../format.ts'
 import type { ChangeEvent, TrashEntry } from '../history-messages.ts'
 import type { Change, Location } from '../history-rows.ts'
 import { canonicalPath, isAtOrBelow, Lineage, maySee } from '../history/index.ts'
@@ -71,8 +69,6 @@ function listTrash({ tree, trash }: CatalogState, query: QueryOf<'trash'>, by: n
 
 function listChanges(state: CatalogState, query: QueryOf<'changes'>, by: number): CatalogReply {
   const { tree, changes } = state
-  const volume = state.requireVolume()
-  if (formatInUse(volume) < HISTORY_FORMAT) throw catalogOutdated(volumeNameOf(volume.id))
   // A watch that resumes may find its path removed.
   if (query.cursor === undefined) tree.require('read', tree.findExisting(query, by).inode, by, query.path)
   const path = canonicalPath(tree, query.path, by)

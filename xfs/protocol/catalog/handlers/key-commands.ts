@@ -1,7 +1,6 @@
 import type { ApplyContext, PeerId } from '../../../../overlay/index.ts'
 import { inherited, STICKY } from '../access.ts'
 import { isKeyPath } from '../bucket/index.ts'
-import { CATALOG_FORMAT, formatInUse, KEY_MODE_FORMAT } from '../format.ts'
 import type { CatalogReply } from '../messages.ts'
 import { wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
@@ -46,7 +45,7 @@ export function putKey(
   // Nothing can fail from here on.
   if (upload !== undefined) dropMultipart(state, upload)
   let { directory, inode } = target
-  const isUnnoticeable = inode !== undefined && looksUnchanged(state, state.tree.inode(inode), command)
+  const isUnnoticeable = inode !== undefined && looksUnchanged(state.tree.inode(inode), command)
   const replaced = inode !== undefined && target.isShared ? state.tree.inode(inode) : undefined
   if (inode !== undefined && target.isShared) {
     unlink(state, { ...target, inode }, { atMs, groupMs }, 'overwritten')
@@ -72,13 +71,8 @@ export function putKey(
  * Reports whether other contents would get a file's size and time, so that `sync` and rsync would skip them. That
  * happens if a client edits an object and sends its metadata back.
  */
-function looksUnchanged(
-  state: CatalogState,
-  old: Inode,
-  { sizeBytes, modifiedMs, note }: CommandOf<'put-key'>,
-): boolean {
-  if (formatInUse(state.volume) < KEY_MODE_FORMAT || sizeBytes === 0) return false
-  return old.sizeBytes === sizeBytes && old.modifiedMs === modifiedMs && old.note?.tag !== note.tag
+function looksUnchanged(old: Inode, { sizeBytes, modifiedMs, note }: CommandOf<'put-key'>): boolean {
+  return sizeBytes > 0 && old.sizeBytes === sizeBytes && old.modifiedMs === modifiedMs && old.note?.tag !== note.tag
 }
 
 /** Refuses to delete through a link. The leader does so alone, because replicas before 0.4 follow the link. */
@@ -166,8 +160,8 @@ function prune(state: CatalogState, key: string, first: number, by: number, mome
 function isDisposable(tree: Tree, number: number, parent: number): boolean {
   const inode = tree.inode(number)
   if (!inode.isImplicit || inode.attributes || !tree.isEmpty(number)) return false
-  const [actual, usual] = [inode, inherited(tree.inode(parent), DIRECTORY, CATALOG_FORMAT)].map(
-    ({ mode, group, members, defaults }) => JSON.stringify([mode, group, members, defaults?.mode, defaults?.members]),
+  const [actual, usual] = [inode, inherited(tree.inode(parent), DIRECTORY)].map(({ mode, group, members, defaults }) =>
+    JSON.stringify([mode, group, members, defaults?.mode, defaults?.members]),
   )
   return actual === usual
 }

@@ -69,6 +69,7 @@ export function describeVolume(
     lowered: _lowered,
     fencedAtMs: _fencedAtMs,
     isAttested: _isAttested,
+    format: _format,
     heirs,
     owner,
     ...volume
@@ -79,6 +80,7 @@ export function describeVolume(
     .map((one) => ({ ...describeDeadline(state, one), bytes: one.bytes }))
   return {
     ...volume,
+    format: 6,
     owner: state.ownerId(owner),
     ...(heirs?.[owner] !== undefined && { creator: state.peers.peerOf(owner) }),
     inodesCount: state.rows.inodes.size,

@@ -11,7 +11,7 @@ import { volumeNameOf, type VolumeId } from '../../objects.ts'
 import { ChangedMaps } from '../changed-maps.ts'
 import { FileMaps } from '../file-maps.ts'
 import type { Health, IsCopyLost } from '../health.ts'
-import { ChangeLog, Trash } from '../history/index.ts'
+import { ChangeLog, Lineage, Trash } from '../history/index.ts'
 import { VolumeGrants } from '../volume-grants.ts'
 import { Locks } from '../locks.ts'
 import { MemberGroups } from '../member-groups.ts'
@@ -87,28 +87,51 @@ export type CommandOf<Type extends CatalogCommand['type']> = Extract<CatalogComm
 
 /** The tables of one catalog, the views on them, and the checks that commands and queries share. */
 export class CatalogState {
-  readonly rows = new Rows()
-  readonly tree = new Tree(this.rows)
-  readonly maps = new FileMaps(this.rows)
-  readonly snapshots = new Snapshots(this.rows)
-  readonly retention = new Retention(this.rows, this.tree, this.maps)
-  readonly changedMaps = new ChangedMaps(this.rows, this.maps)
-  readonly changes = new ChangeLog(this.rows, this.tree)
+  readonly rows: Rows
+  readonly tree: Tree
+  readonly maps: FileMaps
+  readonly snapshots: Snapshots
+  readonly retention: Retention
+  readonly changedMaps: ChangedMaps
+  readonly changes: ChangeLog
   readonly trash: Trash = new Trash(this)
-  readonly locks = new Locks(this.rows.locks)
-  readonly groups = new MemberGroups(this.rows.groups)
-  readonly peers = new Peers(this.rows.peers)
-  readonly authorizations = new NodeAuthorizations(this.rows.authorizations)
-  readonly grants = new VolumeGrants(this.rows.authorizations)
-  readonly rebuilds = new RebuildRecords(this.rows.authorizations)
+  readonly locks: Locks
+  readonly groups: MemberGroups
+  readonly peers: Peers
+  readonly authorizations: NodeAuthorizations
+  readonly grants: VolumeGrants
+  readonly rebuilds: RebuildRecords
   readonly host: CatalogHost
   /** The group time of the command being applied. During a query, the time of the last command. */
   atMs = 0
   /** Set during a stale read, which can neither record an authorisation nor recall a delegation. */
   staleRead: { readonly isAuthorized: boolean } | undefined
 
-  constructor(host: CatalogHost) {
+  constructor(host: CatalogHost, rows: Rows = new Rows(), tree: Tree = new Tree(rows)) {
     this.host = host
+    this.rows = rows
+    this.tree = tree
+    this.maps = new FileMaps(rows)
+    this.snapshots = new Snapshots(rows)
+    this.retention = new Retention(rows, tree, this.maps)
+    this.changedMaps = new ChangedMaps(rows, this.maps)
+    this.changes = new ChangeLog(rows, tree)
+    this.locks = new Locks(rows.locks)
+    this.groups = new MemberGroups(rows.groups)
+    this.peers = new Peers(rows.peers)
+    this.authorizations = new NodeAuthorizations(rows.authorizations)
+    this.grants = new VolumeGrants(rows.authorizations)
+    this.rebuilds = new RebuildRecords(rows.authorizations)
+  }
+
+  /** Discards what was derived from the rows, because they have been replaced. */
+  forget(): void {
+    for (const view of [this.peers, this.maps, this.tree, this.trash]) view.forget()
+  }
+
+  /** Returns what limits the permissions of the entries that one command restores from the trash. */
+  lineage(): Pick<Lineage, 'narrowed' | 'guardsOf'> {
+    return new Lineage(this)
   }
 
   get volume(): Volume | undefined {
@@ -126,13 +149,9 @@ export class CatalogState {
     throw new RoostError('CONFLICT', 'this volume is still being created', { hint: 'try again in a moment' })
   }
 
-  /**
-   * Returns a number for a new map, version or snapshot. Before format 3 it is the command's log index. Since then one
-   * command can take several, so the numbers run ahead of the log.
-   */
+  /** Returns a number for a new map, version or snapshot. A command can take several, so they run ahead of the log. */
   nextSerial(index: number): number {
     const volume = this.requireVolume()
-    if (volume.format === undefined) return index
     const serial = Math.max(index, (volume.serial ?? 0) + 1)
     const generationsCount =
       Math.floor(serial / GENERATION_STRIDE) - Math.floor((volume.serial ?? 0) / GENERATION_STRIDE)

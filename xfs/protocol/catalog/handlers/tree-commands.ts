@@ -1,6 +1,4 @@
-import { inherited } from '../access.ts'
 import type { EntryName } from '../entry-names.ts'
-import { formatInUse } from '../format.ts'
 import type { TrashCause } from '../history-rows.ts'
 import type { CatalogReply } from '../messages.ts'
 import { posixError } from '../posix.ts'
@@ -100,7 +98,7 @@ export function createInode(
   const number = reserved ?? volume.nextInode
   if (reserved === undefined) state.rows.volume.set('', { ...volume, nextInode: number + 1 })
   const times = { modifiedMs: atMs, changedMs: atMs }
-  const access = inherited(state.tree.inode(directory), made, formatInUse(state.volume))
+  const access = state.tree.inherit(directory, made)
   state.tree.setInode(number, { linksCount: 1, sizeBytes: 0, version: 0, ...times, ...made, ...access })
   state.tree.attach(directory, name, number, atMs)
   state.changes.record('create', { directory, name }, number, atMs)

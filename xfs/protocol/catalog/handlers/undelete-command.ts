@@ -1,6 +1,5 @@
 import { RoostError } from '../../../../overlay/index.ts'
 import type { EntryName } from '../entry-names.ts'
-import { formatInUse, LINEAGE_FORMAT } from '../format.ts'
 import { canonicalPath, isAtOrBelow, Lineage, maySee, wouldExpose } from '../history/index.ts'
 import type { CatalogReply } from '../messages.ts'
 import { namesOf, utf8Bytes } from '../path.ts'
@@ -88,8 +87,9 @@ class Restoration {
     if (this.#otherLinkOf(trashed) === undefined) retention.quota.require(inode.sizeBytes, { by, atMs, path })
     const parents = [...this.#top, ...namesOf(path).slice(this.#depth)]
     const name = parents.pop() ?? '.'
-    const lineage = this.#hasLineage ? new Lineage(this.#state) : undefined
-    const [narrowed, guards] = [lineage?.narrowed(trashed) ?? inode, lineage?.guardsOf(trashed) ?? []]
+    const lineage = this.#state.lineage()
+    const narrowed = lineage.narrowed(trashed)
+    const guards = lineage.guardsOf(trashed)
     const directory = this.#makeParents(parents, trashed.guards !== undefined || guards.length > 0)
     // The file has since been moved into a closed directory, which does not protect its old path.
     const isExposed = !to && inode.type !== 'link' && guards.some((guard) => !tree.isWithin(directory, guard))
@@ -101,10 +101,6 @@ class Restoration {
     const outcome = current === undefined ? {} : { aside: this.#moveAside({ directory, name }) }
     this.#attach(id, { ...trashed, inode: { ...narrowed, mode } }, { directory, name })
     return outcome
-  }
-
-  get #hasLineage(): boolean {
-    return formatInUse(this.#state.volume) >= LINEAGE_FORMAT
   }
 
   /** Returns the directory with these names. Missing ones come from the trash if possible. Follows no links. */
@@ -152,7 +148,7 @@ class Restoration {
     this.#restored.set(`${trashed.number}/${trashed.inode.version}`, number)
     if (this.#command.to) return number
     const { tree, trash } = this.#state
-    const wasLatest = this.#hasLineage && !tree.has(trashed.number) && trash.newestOf(trashed.number) === trash.get(id)
+    const wasLatest = !tree.has(trashed.number) && trash.newestOf(trashed.number) === trash.get(id)
     trash.delete(id, trashed)
     if (wasLatest) trash.redirect(trashed, number)
     return number

@@ -1,5 +1,5 @@
 import { RoostError, type ApplyContext, type PeerId } from '../../../../overlay/index.ts'
-import { OBJECT_BYTES_MAX, volumeNameOf } from '../../objects.ts'
+import { volumeNameOf } from '../../objects.ts'
 import { PRIVATE_MODE } from '../access.ts'
 import type { CatalogReply } from '../messages.ts'
 import type { Volume } from '../rows.ts'
@@ -16,8 +16,6 @@ import { majorityOf } from '../policy.ts'
 
 /** Rows removed by one garbage collection command. This blocks other commands for a few milliseconds. */
 const COLLECTED_COUNT_MAX = 1_000
-/** The share of the trash that one pass of an older store evicts. */
-const EVICTED_SHARE = 1 / 8
 /** How long writes that began under a lowered write quorum are still accepted. */
 const QUORUM_NOTICE_MS = 10 * 60_000
 
@@ -83,23 +81,9 @@ export function reclaimSpace(
   }
   state.maps.expireUploads(state.atMs)
   const { keptMs, trashKeptMs } = command
-  if (trashKeptMs === undefined) return { type: 'tidied', isAll: purgeForOlderStore(state, store, keptMs) }
   const trash = state.trash.evict({ keptMs: trashKeptMs, countMax: COLLECTED_COUNT_MAX, store })
   const isAll = state.maps.sweep(state.atMs, COLLECTED_COUNT_MAX, keptMs) && (trash.trashAgeMs ?? -1) < trashKeptMs
   return { type: 'tidied', isAll, ...trash }
-}
-
-/**
- * Purges for a store that does not know of the trash, and returns whether that is complete. Such a store repeats the
- * command until it is, and sends a `keptMs` of 0 only if it has refused a write.
- */
-function purgeForOlderStore({ maps, trash, atMs }: CatalogState, store: number, keptMs: number): boolean {
-  if (!maps.sweep(atMs, COLLECTED_COUNT_MAX, keptMs)) return false
-  if (keptMs > 0) return true
-  const wantedBytes = Math.max(OBJECT_BYTES_MAX, EVICTED_SHARE * trash.sizeBytes)
-  const { evictedBytes } = trash.evict({ keptMs, countMax: COLLECTED_COUNT_MAX, wantedBytes, store })
-  if (evictedBytes) maps.sweep(atMs, COLLECTED_COUNT_MAX, keptMs)
-  return true
 }
 
 /** Makes the schedule's snapshot if it is due, and deletes the automatic ones that are no longer kept. */
@@ -173,9 +157,9 @@ export function setPolicy(
   requireQuorum(volume)
   if (quotaBytes) state.retention.quota.requireKept(quotaBytes, { atMs: state.atMs, path: volumeNameOf(volume.id) })
   const quota = quotaBytes ?? quotaBefore
-  // The owner's choice replaces the default. Only catalogs of format 3 and later record it.
+  // The owner's choice replaces the default.
   const goal =
-    policy.copiesCount !== undefined && before.format !== undefined
+    policy.copiesCount !== undefined
       ? { copiesCount: volume.copiesCount, quorumCount: volume.quorumCount }
       : before.goal && { ...before.goal, quorumCount: policy.quorumCount ?? before.goal.quorumCount }
   state.rows.volume.set('', {
@@ -214,10 +198,7 @@ export function removeVolume(
   if (ifEmpty && (!state.tree.isEmpty(ROOT) || state.rows.snapshots.size > 0))
     throw new RoostError('ENOTEMPTY', `volume ${volumeNameOf(id)} still has files, directories or snapshots`)
   state.rows.clear()
-  state.peers.forget()
-  state.maps.forget()
-  state.tree.forget()
-  state.trash.forget()
+  state.forget()
   state.rows.removed.set(id, atMs)
   return { type: 'done' }
 }

@@ -1,7 +1,6 @@
 import { BoundedMap, RoostError } from '../../../../overlay/index.ts'
 import { volumeNameOf } from '../../objects.ts'
 import type { EntryName } from '../entry-names.ts'
-import { formatInUse, HISTORY_FORMAT } from '../format.ts'
 import { idKey, type Change } from '../history-rows.ts'
 import type { Rows } from '../rows.ts'
 import { ROOT, type Tree } from '../tree.ts'
@@ -32,20 +31,17 @@ export class ChangeLog {
 
   /** Records a change to an inode under each of its names. */
   recordInode(kind: 'write' | 'metadata', inode: number, atMs: number): void {
-    if (!this.#isOn) return
     for (const entry of inode === ROOT ? [undefined] : this.#tree.namesOf(inode)) this.record(kind, entry, inode, atMs)
   }
 
   /** Records a change to one name, or to the root. The inode must still exist. */
   record(kind: Change['kind'], entry: EntryName | undefined, inode: number, atMs: number): void {
-    if (!this.#isOn) return
     const { location, isCut } = locate(this.#tree, entry)
     if (isCut) this.#append({ kind: 'rescan', type: 'directory', atMs, ...location })
     else this.#append({ kind, type: this.#tree.inode(inode).type, atMs, ...location })
   }
 
   recordRename(source: EntryName, target: EntryName, inode: number, atMs: number): void {
-    if (!this.#isOn) return
     const [from, to] = [locate(this.#tree, source), locate(this.#tree, target)]
     if (from.isCut || to.isCut) {
       this.record('remove', source, inode, atMs)
@@ -109,10 +105,6 @@ export class ChangeLog {
     const [oldest = ''] = changes.entriesFrom('').next().value ?? []
     changes.delete(oldest)
     marks.set('dropped-change', Number(oldest))
-  }
-
-  get #isOn(): boolean {
-    return formatInUse(this.#rows.volume.get('')) >= HISTORY_FORMAT
   }
 
   get #volumeId(): string {

@@ -1,6 +1,5 @@
 import type { EntryName } from '../entry-names.ts'
 import type { FileMaps } from '../file-maps.ts'
-import { formatInUse, LINEAGE_FORMAT } from '../format.ts'
 import { idKey, type TrashCause } from '../history-rows.ts'
 import { below } from '../path.ts'
 import type { Rows, Trashed, Volume } from '../rows.ts'
@@ -90,8 +89,7 @@ export class Trash {
     if (isShared) maps.copyWithArchive(map, id)
     const groupMs = Math.floor(this.#state.atMs)
     const kept = isShared ? { ...inode, map: id } : inode
-    const lineage = formatInUse(volume) >= LINEAGE_FORMAT && { directory: entry.directory, ...cause }
-    rows.history.trash.set(idKey(id), { number, inode: kept, reason, atMs, groupMs, ...location, ...lineage })
+    this.put(id, { number, inode: kept, reason, atMs, groupMs, ...location, directory: entry.directory, ...cause })
     this.#index(number, id)
     rows.history.trashByPath.set(pathKey(location.path, id), id)
     this.#addBytes(inode.sizeBytes)
@@ -112,21 +110,19 @@ export class Trash {
 
   /** Points the earlier versions and former contents of a restored entry at its new inode. */
   redirect({ path, number }: Trashed, restored: number): void {
-    const table = this.#state.rows.history.trash
     for (const { id, trashed } of [...this.within(path, '')])
-      if (trashed.directory === number) table.set(idKey(id), { ...trashed, directory: restored })
-      else if ((trashed.successor ?? trashed.number) === number)
-        table.set(idKey(id), { ...trashed, successor: restored })
+      if (trashed.directory === number) this.put(id, { ...trashed, directory: restored })
+      else if ((trashed.successor ?? trashed.number) === number) this.put(id, { ...trashed, successor: restored })
   }
 
   /** Gives up a store's copy of an entry; see `release-trash`. */
   release(id: number, store: number, { keepsLast }: { readonly keepsLast: boolean }): void {
-    const { rows, maps } = this.#state
+    const { maps } = this.#state
     const trashed = this.get(id)
     const map = trashed?.inode.map
     if (!trashed || map === undefined || !maps.usesStore(map, store)) return
     const hasOtherCopies = maps.dropStore(map, store)
-    if (hasOtherCopies) rows.history.trash.set(idKey(id), { ...trashed, isThinned: true })
+    if (hasOtherCopies) this.put(id, { ...trashed, isThinned: true })
     else if (!keepsLast) this.#evictEntry(id, trashed)
   }
 
@@ -166,6 +162,10 @@ export class Trash {
     }
     for (const [id, trashed] of evicted) this.#evictEntry(id, trashed)
     return { ...(evictedBytes > 0 && { evictedBytes }), ...(oldestMs !== undefined && { trashAgeMs: oldestMs }) }
+  }
+
+  protected put(id: number, trashed: Trashed): void {
+    this.#state.rows.history.trash.set(idKey(id), trashed)
   }
 
   #evictEntry(id: number, trashed: Trashed): void {

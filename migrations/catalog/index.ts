@@ -1,0 +1,1 @@
+export { StoredCatalog } from './stored-catalog.ts'
