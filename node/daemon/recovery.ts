@@ -1,8 +1,7 @@
-import type { Nodes, PeerId, RosterView } from '../../overlay/index.ts'
+import type { RosterView } from '../../overlay/index.ts'
 import type { MachineLending } from '../lending/index.ts'
 import type { DaemonRecovery, RecoveryDependencies } from '../recovery/index.ts'
 import type { MaintenancePlan } from './maintenance.ts'
-import type { RosterLink } from './membership/index.ts'
 
 /** Returns a function that loads the recovery routes' implementation when it is first needed. */
 export function lazyRecovery(parts: RecoveryDependencies): () => Promise<DaemonRecovery> {
@@ -28,12 +27,4 @@ export function followRecoveryOrders(
   }
   follow(roster.view)
   return roster.watch(() => follow(roster.view))
-}
-
-/** Lists the live daemons of the first release: those that are connected, and those whose attributes show it. */
-export function listOutdated(link: Pick<RosterLink, 'outdated'>, nodes: Pick<Nodes, 'list'>): PeerId[] {
-  const known = nodes
-    .list()
-    .filter(({ state, attributes }) => state === 'alive' && 'Volumes' in attributes && !('JobFormat' in attributes))
-  return [...new Set([...link.outdated(), ...known.map(({ id }) => id)])]
 }

@@ -48,13 +48,6 @@ export async function checkRecovery(parts: RecoveryDependencies): Promise<Plugin
   for (const { title, detail, hint } of parts.groups.recovery.mergeNotes())
     add('merge', 'warning', [title], detail, hint)
   add(
-    'rebuilt groups',
-    'warning',
-    view.rebuilds.length > 0 ? survey.namesOf(parts.outdated()) : [],
-    'an older roost cannot hold replicas of rebuilt groups, or submit to a rebuilt job log',
-    'upgrade roost there',
-  )
-  add(
     'retiring nodes',
     'warning',
     survey.namesOf([...view.retiring].filter((id) => view.standingOf('node', id) === 'active')),

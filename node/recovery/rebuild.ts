@@ -1,7 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { LEDGER_KIND, orderRebuild, RoostError, type GroupContents, type GroupQuorum } from '../../overlay/index.ts'
+import {
+  LEDGER_KIND,
+  orderRebuild,
+  RoostError,
+  splitGroupId,
+  type GroupContents,
+  type GroupQuorum,
+} from '../../overlay/index.ts'
 import type { RecoveryReport } from '../api/index.ts'
-import { selectOwned } from './ownership.ts'
 import { listSetAside } from './set-aside.ts'
 import { GridSurvey, type RecoveryDependencies } from './survey.ts'
 
@@ -34,7 +40,7 @@ export async function recoverGroups(
   if (isConfirmed) {
     const { admin } = parts.vo
     const isAdmin = admin.canSign
-    const chosen = isAdmin ? lost : selectOwned(parts, survey, lost, contents)
+    const chosen = isAdmin ? lost : selectOwned(parts, lost, contents)
     const orders = chosen.flatMap((quorum) =>
       quorum.best ? orderRebuild(quorum.best, quorum, parts.network.runtime.rng) : [],
     )
@@ -56,6 +62,20 @@ export async function recoverGroups(
     ? [`the replicas on ${silent} were not examined; upgrade roost there, or try again if it is busy`]
     : []
   return { groups, setAside: await listSetAside(parts), warnings }
+}
+
+/** Selects the lost groups that this node's user may rebuild without being an admin. Throws if others own them all. */
+function selectOwned(
+  { vo }: RecoveryDependencies,
+  lost: readonly GroupQuorum[],
+  contents: ReadonlyMap<string, GroupContents>,
+): GroupQuorum[] {
+  const owned = lost.filter(
+    ({ group, best }) =>
+      best && splitGroupId(group).kind === 'volume' && contents.get(best.id)?.owner === vo.admin.member,
+  )
+  if (owned.length === 0 && lost.length > 0) vo.admin.requireCanSign()
+  return owned
 }
 
 function describeLost(

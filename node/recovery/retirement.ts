@@ -1,11 +1,4 @@
-import {
-  availabilityOf,
-  nearest,
-  RoostError,
-  type GroupQuorum,
-  type NodeInfo,
-  type PeerId,
-} from '../../overlay/index.ts'
+import { availabilityOf, nearest, RoostError, type GroupQuorum, type PeerId } from '../../overlay/index.ts'
 import type { RetirementReport } from '../api/index.ts'
 import { findVanished } from './rebuild.ts'
 import { GridSurvey, type RecoveryDependencies } from './survey.ts'
@@ -51,12 +44,7 @@ export class Retirement {
       const { group, best, voters } = quorum
       const { losses = [], warnings = [], moving } = contents.get(best?.id ?? '') ?? {}
       const isMember = [...voters, ...(best?.learners ?? [])].includes(id)
-      const isUnaware = isMember && this.#isUnaware(quorum, survey)
-      const obstacle = isUnaware
-        ? this.#obstacleInUnaware(quorum, survey)
-        : isMember || moving
-          ? this.#obstacleIn(quorum, survey)
-          : undefined
+      const obstacle = isMember || moving ? this.#obstacleIn(quorum, survey) : undefined
       const titled = (text: string): string => `${survey.titleOf(group)}: ${text}`
       report.obstacles.push(...(obstacle ? [obstacle] : losses).map(titled))
       report.warnings.push(...warnings.map(titled))
@@ -67,8 +55,7 @@ export class Retirement {
         best &&
         best.state !== 'leader' &&
         !survey.silent.has(best.leader ?? '')
-      if (isUnaware) report.warnings.push(titled('an older roost will replace its replica only after it has left'))
-      else if (isMember || isSettling) report.moving.push(titled(isMember ? 'its replica' : 'an election'))
+      if (isMember || isSettling) report.moving.push(titled(isMember ? 'its replica' : 'an election'))
       if (moving) report.moving.push(titled(moving))
     }
     if (survey.isUp(id)) await this.#inspectLiveMachine(survey, report)
@@ -131,20 +118,7 @@ export class Retirement {
     return { node, state, moving: [], runningCount: 0, obstacles: [], warnings: [] }
   }
 
-  /** Returns whether a group has a voter of a release that ignores a machine's statement that it is leaving. */
-  #isUnaware({ voters }: GroupQuorum, survey: GridSurvey): boolean {
-    const isReleased = (node: NodeInfo | undefined): boolean => node !== undefined && !availabilityOf(node)
-    return this.#isOwn && voters.some((id) => survey.isUp(id) && isReleased(this.#parts.nodes.get(id)))
-  }
-
-  #obstacleInUnaware({ voters }: GroupQuorum, survey: GridSurvey): string | undefined {
-    const upCount = voters.filter((id) => id !== this.#node.id && survey.isUp(id)).length
-    return 2 * upCount > voters.length
-      ? undefined
-      : 'it would lose its quorum; upgrade roost on its other machines, or ask an admin to run `roost node rm`'
-  }
-
-  #obstacleIn({ hasQuorum, voters, missing, best }: GroupQuorum, survey: GridSurvey): string | undefined {
+  #obstacleIn({ hasQuorum, voters, missing }: GroupQuorum, survey: GridSurvey): string | undefined {
     const { id } = this.#node
     const list = (nodes: readonly PeerId[]): string => survey.namesOf(nodes).join(', ')
     if (!hasQuorum) {
@@ -162,8 +136,6 @@ export class Retirement {
       const remedy = survey.namesToStart(down).length > 0 ? 'start or remove' : 'remove'
       return `it would lose its quorum; first ${remedy} ${list(down)}`
     }
-    if (best?.leader && this.#parts.outdated().includes(best.leader))
-      return `its leader cannot move it; upgrade roost on ${list([best.leader])}`
     return staying.length === 0 && survey.reports.size < 2
       ? 'no other machine can take it; start or add one first'
       : undefined
@@ -172,8 +144,6 @@ export class Retirement {
   async #inspectLiveMachine(survey: GridSurvey, report: RetirementReport): Promise<void> {
     const { id, name } = this.#node
     const own = survey.reports.get(id)
-    if (this.#parts.outdated().includes(id))
-      report.obstacles.push(`${name} runs an older roost, which cannot hand over its data; upgrade it or stop it`)
     const { runningCount, results } = (own && (await survey.workloadOn(id, this.#isOwn ? undefined : 'move'))) ?? {}
     report.runningCount = runningCount ?? 0
     if (results) {
@@ -191,7 +161,7 @@ export class Retirement {
     else report.moving.push(...unreplicated)
     if (report.state === 'retiring' && (!own?.isRetiring || runningCount === undefined))
       report.moving.push(`a confirmation from ${name}`)
-    if (own?.dormantKinds?.length)
+    if (own?.dormantKinds.length)
       report.warnings.push(
         `${name} has replicas of ${own.dormantKinds.join(', ')} that cannot move, because their plugin does not run there`,
       )
@@ -219,7 +189,7 @@ export class Retirement {
     else warnings.push(`${problem}; without it, administering the grid takes \`roost vo recover FILE\` on another one`)
   }
 
-  /** The first machine holds the grid's recovery key, and signs the certificates of the first release's daemons. */
+  /** The first machine holds the grid's recovery key. */
   #checkFirstMachine(survey: GridSurvey, { obstacles, warnings }: RetirementReport): void {
     const { id, name } = this.#node
     const { founding, appointments } = this.#parts.vo.roster.view
@@ -229,8 +199,6 @@ export class Retirement {
       warnings.push("the only copy of the grid's recovery key stays in left/ in the data directory")
     else if (hasOnlyKey)
       obstacles.push(`${name} has the only copy of the grid's recovery key; run \`roost vo backup FILE\` there`)
-    const outdated = survey.namesOf(this.#parts.outdated()).join(', ')
-    if (outdated) obstacles.push(`older daemons depend on the certificates of ${name}; upgrade roost on ${outdated}`)
   }
 }
 

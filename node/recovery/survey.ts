@@ -36,8 +36,6 @@ export interface RecoveryDependencies {
   readonly workload: () => Workload | undefined
   readonly quotas: QuotaAdmin
   readonly membership: Pick<VoSurface, 'revoke'>
-  /** Lists the live daemons of the first release. */
-  readonly outdated: () => readonly PeerId[]
 }
 
 const TEXT_CHARS_MAX = 500
@@ -53,22 +51,21 @@ const nodeReportShape = shape.record({
       warnings: texts,
       moving: shape.optional(text),
       owner: shape.optional(shape.peerId),
-      format: shape.optional(shape.integer()),
     }),
     GROUP_COUNT_MAX,
   ),
   /** The keys of the owners' orders that the node obeys. */
-  obeyed: shape.optional(shape.list(text, 2 * GROUP_COUNT_MAX)),
+  obeyed: shape.list(text, 2 * GROUP_COUNT_MAX),
   unreplicated: texts,
-  /** The kinds of the replicas whose plugins do not run on the node. Older daemons do not tell. */
-  dormantKinds: shape.optional(shape.list(text, GROUP_COUNT_MAX)),
+  /** The kinds of the replicas whose plugins do not run on the node. */
+  dormantKinds: shape.list(text, GROUP_COUNT_MAX),
   isRetiring: shape.boolean,
   hasSetAside: shape.boolean,
   /** The number of running units. Only the node that is about to leave reports it. */
   runningCount: shape.optional(shape.integer()),
-  /** What that node has yet to do about job results, if it was asked. Older daemons do not move them. */
+  /** What that node has yet to do about job results, if it was asked. */
   results: shape.optional(shape.record({ pendingCount: shape.integer(), losses: texts, orphans: texts })),
-  /** The results that a revocation would lose, if the node was asked. Older daemons do not tell. */
+  /** The results that a revocation would lose, if the node was asked. */
   onlyResults: shape.optional(texts),
 })
 type NodeReport = ShapeOf<typeof nodeReportShape>
@@ -84,12 +81,12 @@ export async function reportReplicas(
     const inspector = recovery.hooksOf(id)?.inspector
     const service = describe.includes(id) && state !== 'rebuilding' && (await recovery.inspect(id))
     if (!service || !inspector) continue
-    const { moving, owner, format, ...rest } = await inspector.describe(service, { down: new Set(down), leaving })
-    contents.push({ id, ...rest, ...(moving && { moving }), ...(owner && { owner }), ...(format && { format }) })
+    const { moving, owner, ...rest } = await inspector.describe(service, { down: new Set(down), leaving })
+    contents.push({ id, ...rest, ...(moving && { moving }), ...(owner && { owner }) })
   }
   const hasSetAside = replicas.some(({ id }) => {
     const { kind, name } = splitGroupId(id)
-    return kind !== LEDGER_KIND && recovery.mayHoldSetAside(kind, name, network.self)
+    return kind !== LEDGER_KIND && recovery.mayHoldSetAside(kind, name)
   })
   const runningCount = leaving === network.self ? await countRunning(nodes, leaving) : undefined
   const isRetiring = recovery.retiring.has(network.self)
@@ -131,7 +128,7 @@ export class GridSurvey {
   /** The names of all machines, including former ones. */
   readonly names: ReadonlyMap<PeerId, string>
   readonly reports = new Map<PeerId, NodeReport>()
-  /** The machines that are up but gave no report, usually because they run the first release. */
+  /** The machines that are up but gave no report, for example because they are busy. */
   readonly silent = new Set<PeerId>()
   readonly #parts: RecoveryDependencies
 
@@ -169,7 +166,7 @@ export class GridSurvey {
   get quorums(): GroupQuorum[] {
     const { view } = this.#parts.vo.roster
     const { ledger } = view
-    const obeyed = new Set([...this.reports.values()].flatMap((report) => report.obeyed ?? []))
+    const obeyed = new Set([...this.reports.values()].flatMap((report) => report.obeyed))
     const rebuilds = [...view.rebuilds, ...view.ownerRebuilds.filter((order) => obeyed.has(ownerOrderKey(order)))]
     const replicas = [...this.reports].flatMap(([node, report]) =>
       report.replicas.filter(({ id }) => parseGroupId(id)).map((replica) => ({ ...replica, node })),

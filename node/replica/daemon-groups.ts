@@ -46,7 +46,7 @@ const FOUND_COUNT_MAX = 1_000
 export interface DaemonGroupsParts {
   /** Whether this machine is a client, which uses groups but hosts no replicas. */
   readonly isClient?: boolean
-  /** An ephemeral machine hosts none either, even if a leader of an earlier release asks it to. */
+  /** An ephemeral machine hosts none either. */
   readonly isEphemeral?: boolean | undefined
   readonly network: ProtocolHost
   readonly nodes: Pick<Nodes, 'get'>
@@ -57,8 +57,6 @@ export interface DaemonGroupsParts {
   readonly connected: () => readonly PeerId[]
   /** Called in the caller's context when its command has been stored on one machine only. */
   readonly onSingleCopy?: () => void
-  /** Lists the live daemons of the first release. */
-  readonly outdated: () => readonly PeerId[]
 }
 
 /**
@@ -70,7 +68,6 @@ export class DaemonGroups {
   readonly #dissolution: GroupDissolution
   readonly #parts: DaemonGroupsParts
   readonly #replicas: Replicas = new Replicas({
-    onStray: (from, message) => this.recovery.onStray(from, message),
     answerStale: (from, request) => this.stale.answer(from, request),
     answerAbsent: (request) => this.#dissolution.answer(request),
     successorOf: (group) => this.recovery.successorOf(group),
@@ -100,12 +97,11 @@ export class DaemonGroups {
     this.#parts = parts
     parts.network.mount(replicaWire, this.#replicas, (event) => this.#onEvent(event))
     this.#env = parts.network.serve(replicaCallWire, this.#replicas)
-    const { database, log, outdated, tombstones, connected } = parts
+    const { database, log, tombstones, connected } = parts
     const host: RecoveryHost = {
       env: this.#env,
       kinds: this.#kinds,
       log,
-      outdated,
       stored: () => database.list().map(({ group }) => group),
       replica: (group) => this.#replicas.replica(group),
       load: async (group) => {

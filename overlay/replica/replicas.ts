@@ -8,7 +8,6 @@ import {
   type AnyService,
   type DepartureKind,
   type GroupConfiguration,
-  type GroupMessage,
   type Heartbeat,
   type ReplicaEnv,
   type ReplicaEvent,
@@ -47,8 +46,6 @@ export interface ReplicasDependencies {
   readonly mayTakePart?: (group: string, peer: PeerId) => boolean
   /** Decides whether a peer may change a group's membership or leader. Default: only members may. */
   readonly mayManage?: (group: string, peer: PeerId, configuration: GroupConfiguration) => boolean
-  /** Receives the messages for groups that are not open here. */
-  readonly onStray?: (from: PeerId, message: GroupMessage) => void
   /** Answers reads that need no leader. */
   readonly answerStale?: (from: PeerId, request: ReplicaRequest & { readonly type: 'read' }) => Promise<ReplicaReply>
   /** Returns the group that answers client requests for one that is not open here. */
@@ -189,8 +186,7 @@ export class Replicas
     else if (message.type === 'acks') this.#receiveAcks(from, message.acks)
     else {
       const replica = this.#replicaFor(message.group, from, message.type === 'append' || message.type === 'chunk')
-      if (replica) replica.receive(from, message)
-      else this.#dependencies.onStray?.(from, message)
+      replica?.receive(from, message)
     }
   }
 

@@ -48,8 +48,6 @@ export interface MachineGroupsParts {
   readonly tombstones?: Tombstones
   readonly directory: GroupDirectory
   readonly onEvent: (event: ReplicaEvent) => void
-  /** Lists the nodes that behave like the first release, which follows no recovery orders. */
-  readonly outdated?: () => readonly PeerId[]
 }
 
 /** The `Groups` service that a simulated daemon gives to a plugin. */
@@ -58,7 +56,6 @@ export class MachineGroups implements Groups {
   readonly dissolution: GroupDissolution
   readonly #parts: MachineGroupsParts
   readonly #replicas: Replicas = new Replicas({
-    onStray: (from, message) => this.recovery.onStray(from, message),
     answerStale: (from, request) => this.stale.answer(from, request),
     answerAbsent: (request) => this.dissolution.answer(request),
     successorOf: (group) => this.recovery.successorOf(group),
@@ -80,12 +77,11 @@ export class MachineGroups implements Groups {
     this.#parts = parts
     parts.node.mount(replicaWire, this.#replicas, (event) => this.#observe(event))
     this.#env = parts.node.serve(replicaCallWire, this.#replicas)
-    const { disks, directory, tombstones = new Map(), outdated = () => [] } = parts
+    const { disks, directory, tombstones = new Map() } = parts
     const host: RecoveryHost = {
       env: this.#env,
       kinds: this.#kinds,
       log: SILENT,
-      outdated,
       stored: () => [...disks.keys()],
       replica: (id) => this.#replicas.replica(id),
       load: async (id) => ({ storage: this.#storageOf(id), stored: disks.get(id)?.stored }),

@@ -20,7 +20,7 @@ export interface Administered extends Hosting {
 export async function startAdministration(earlier: Hosting, cleanups: AsyncDisposableStack): Promise<Administered> {
   const { options, log, data, isClient, nodeKey, runtime, vo, network, link, addressBook } = earlier
   const { maintenance, lending, availability, discovery, grid, audit, announce } = earlier
-  const { groups, quota, outdated, plugins } = earlier
+  const { groups, quota, plugins } = earlier
   const workload = (): Workload | undefined => plugins.service('roost.workload')
   const departure = new Departure({ groups, availability, maintenance, lending, workload, announce, log })
   if (!isClient) cleanups.defer(await departure.followLogind(runtime))
@@ -59,7 +59,6 @@ export async function startAdministration(earlier: Hosting, cleanups: AsyncDispo
     groups,
     quotas: quota.admin,
     membership,
-    outdated,
     workload,
   })
   return { ...earlier, departure, intake, guests, reconnection, membership, recovery }

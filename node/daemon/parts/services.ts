@@ -5,7 +5,7 @@ import { startPolicies, type Policies } from '../../policy/index.ts'
 import { startQuotas } from '../../quota/index.ts'
 import { DaemonGroups, GroupDatabase, openTombstones, type RestoredState } from '../../replica/index.ts'
 import { DaemonApplications, requireAllowed, Tunnels } from '../applications/index.ts'
-import { followRecoveryOrders, listOutdated } from '../recovery.ts'
+import { followRecoveryOrders } from '../recovery.ts'
 import type { Discovering } from './neighbours.ts'
 
 /** The owner of replica groups' publications. It is not a valid plugin name, so it cannot collide with one. */
@@ -21,12 +21,11 @@ export interface Serving extends Discovering {
   readonly restored: RestoredState | undefined
   readonly quota: Awaited<ReturnType<typeof startQuotas>>
   readonly tunnels: Tunnels
-  readonly outdated: () => string[]
 }
 
 /** Starts what plugins build on: policies, the application directory, replica groups, quotas and tunnels. */
 export async function startServices(earlier: Discovering, cleanups: AsyncDisposableStack): Promise<Serving> {
-  const { options, log, data, restoredMarker, isClient, vo, network, link } = earlier
+  const { options, log, data, restoredMarker, isClient, vo, network } = earlier
   const { policy, maintenance, lending, discovery, client, grid, announce } = earlier
   const policies = await startPolicies(policy, { wholeGrid: grid, vo, network, nodes: discovery, data, log })
   network.providers.configure({
@@ -43,13 +42,11 @@ export async function startServices(earlier: Discovering, cleanups: AsyncDisposa
     log,
   })
   cleanups.defer(() => applications.stop())
-  const outdated = (): string[] => listOutdated(link, discovery)
   const database = await GroupDatabase.open(data.file('groups'), log)
   const groups = new DaemonGroups({
     onSingleCopy: () => currentRequest()?.noteSingleCopy(),
     nodes: discovery,
     connected: () => network.connected(),
-    outdated,
     isClient,
     isEphemeral: options.ephemeral,
     network,
@@ -85,5 +82,5 @@ export async function startServices(earlier: Discovering, cleanups: AsyncDisposa
     resolve: (name, options) => applications.resolveWithCopies(name, { ...options, mustAnswer: true }),
   })
   cleanups.defer(() => tunnels.stop())
-  return { ...earlier, policies, applications, groups, restored, quota, tunnels, outdated }
+  return { ...earlier, policies, applications, groups, restored, quota, tunnels }
 }

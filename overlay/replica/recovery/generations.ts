@@ -7,7 +7,7 @@ import { GROUP_CHARS_MAX, VOTERS_MAX } from '../model/index.ts'
  */
 export const GENERATION_STRIDE = 2 ** 36
 export const GENERATION_MAX = 2 ** 17 - 2
-/** Starts the suffix of a rebuilt group's id, which keeps the syntax that the first release accepts. */
+/** Starts the suffix of a rebuilt group's id. */
 export const REBUILT_MARK = 'ffffff'
 
 const groupId = shape.text(GROUP_CHARS_MAX)

@@ -1,14 +1,7 @@
 import { Mutex, type Log, type PeerId } from '../../env/index.ts'
 import { RoostError } from '../../error/index.ts'
 import type { GroupEnv } from '../client/index.ts'
-import {
-  peersOf,
-  type AnyService,
-  type GroupMessage,
-  type ReplicaEvent,
-  type ReplicaStorage,
-  type StoredReplica,
-} from '../model/index.ts'
+import { peersOf, type AnyService, type ReplicaEvent, type ReplicaStorage, type StoredReplica } from '../model/index.ts'
 import type { Replica } from '../raft/index.ts'
 import {
   GENERATION_STRIDE,
@@ -23,7 +16,6 @@ import {
 import type { GroupHooks, MergeNote, RecoveryView, SetAsideBranch } from './hooks.ts'
 import { ownerOrderKey, OwnerOrders } from './owner-orders.ts'
 import type { ReplicaReport } from './quorums.ts'
-import { ReleaseFence } from './release-fence.ts'
 import { ReplicaCopy, writeGeneration } from './replica-copy.ts'
 
 export interface GroupKind extends GroupHooks {
@@ -35,8 +27,6 @@ export interface RecoveryHost {
   readonly env: GroupEnv
   readonly log: Log
   readonly kinds: ReadonlyMap<string, GroupKind>
-  /** Lists the live daemons of the first release. */
-  outdated(): readonly PeerId[]
   stored(): readonly string[]
   replica(id: string): Replica | undefined
   /** Reads a replica that is not open, and allocates its storage if it has none. */
@@ -59,8 +49,6 @@ export class GroupRecovery implements RecoveryView {
   /** The successors that this run has started to build. Building one twice would give its id two histories. */
   readonly #started = new Set<string>()
   readonly #building = new Set<string>()
-  /** The fences of the groups that this node has led, by original id. */
-  readonly #fences = new Map<string, ReleaseFence>()
   /** The set-aside replicas that are known to have nothing that the current generation lacks. */
   readonly #redundant = new Set<string>()
   #orders: RecoveryOrders = { rebuilds: [], retiring: new Set() }
@@ -182,13 +170,12 @@ export class GroupRecovery implements RecoveryView {
     )
   }
 
-  mayHost(kind: string, name: string, peer: PeerId): boolean {
-    return !this.retiring.has(peer) && !this.#isUnaware(`${kind}.${name}`, peer)
+  mayHost(_kind: string, _name: string, peer: PeerId): boolean {
+    return !this.retiring.has(peer)
   }
 
-  mayHoldSetAside(kind: string, name: string, peer: PeerId): boolean {
+  mayHoldSetAside(kind: string, name: string): boolean {
     const group = `${kind}.${name}`
-    if (peer !== this.#host.env.self) return this.#isUnaware(group, peer)
     return this.#superseded().some((id) => splitGroupId(id).group === group && !this.#redundant.has(id))
   }
 
@@ -210,22 +197,10 @@ export class GroupRecovery implements RecoveryView {
   }
 
   onEvent({ type, group: id }: ReplicaEvent): void {
-    const host = this.#host
-    const [rebuild, replica] = [this.#latest.get(splitGroupId(id).group), host.replica(id)]
-    if (type === 'members' && this.#isClaimed(id)) void this.judgeOwnerOrders()
-    if (rebuild?.successor !== id || !replica) return
-    if (type === 'members') void this.#inBackground(() => this.#dropRedundant())
-    if (type !== 'leading') return
-    const fence = new ReleaseFence(rebuild.original, replica, host.env)
-    this.#fences.set(rebuild.original, fence)
-    const lost = this.#rebuilds.flatMap((one) => (one.group === rebuild.group ? one.lost : []))
-    // The loop rejects only when the node stops.
-    fence.run(() => host.outdated(), lost).catch(() => {})
-  }
-
-  /** Handles a message for a group that is not open here. */
-  onStray(from: PeerId, message: GroupMessage): void {
-    if (message.type === 'mismatch') this.#fences.get(message.group)?.receive(from, message)
+    if (type !== 'members') return
+    if (this.#isClaimed(id)) void this.judgeOwnerOrders()
+    const isSuccessor = this.#latest.get(splitGroupId(id).group)?.successor === id
+    if (isSuccessor && this.#host.replica(id)) void this.#inBackground(() => this.#dropRedundant())
   }
 
   /** Describes this node's replicas. Those of plugins that are not running are left out. */
@@ -363,11 +338,6 @@ export class GroupRecovery implements RecoveryView {
 
   #superseded(): string[] {
     return this.#host.stored().filter((id) => !this.isCurrent(id))
-  }
-
-  /** Returns whether a group has been rebuilt and a node's daemon is too old to know. */
-  #isUnaware(group: string, peer: PeerId): boolean {
-    return this.#latest.has(group) && this.#host.outdated().includes(peer)
   }
 
   #inBackground(work: () => Promise<void>): Promise<void> {

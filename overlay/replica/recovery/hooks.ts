@@ -12,8 +12,8 @@ export interface RecoveryView {
   rebuildOf(group: string): { readonly successor: string } | undefined
   /** Returns whether a node may be given a replica of a group. */
   mayHost(kind: string, name: string, peer: PeerId): boolean
-  /** Returns whether a node may hold changes to a group that a rebuild has left out. Their data must be kept. */
-  mayHoldSetAside(kind: string, name: string, peer: PeerId): boolean
+  /** Returns whether this node may hold changes to a group that a rebuild has left out. Their data must be kept. */
+  mayHoldSetAside(kind: string, name: string): boolean
   /** This node's set-aside replicas, for a plugin that merges their changes into the rebuilt groups. */
   readonly branches?: {
     /** Lists the ids of those that may have changes of their own. */
@@ -68,7 +68,7 @@ export interface GroupHooks {
   isInUse?(name: string): boolean
   /** Returns whether the other members that use a group should be able to go on if this one vanishes. */
   isDispensable?(name: string, peer: PeerId): boolean
-  /** Whether a rebuilt group answers requests for its first id, which daemons of the first release keep using. */
+  /** Whether a rebuilt group answers for its first id, which clients that cannot judge an owner's order keep using. */
   readonly servesOriginalId?: boolean
   /** Called when the state machines made for this name so far are no longer valid. */
   onSetAside?(name: string): void
@@ -105,9 +105,8 @@ export interface GroupContents {
   readonly warnings: string[]
   /** What has yet to move off the node that is about to leave. */
   readonly moving?: string | undefined
-  /** A volume's owner, and its catalog format. */
+  /** A volume's owner. */
   readonly owner?: PeerId | undefined
-  readonly format?: number | undefined
 }
 
 export interface ExportedFile {

@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { deriveKey, pemOf } from '../../../node/keys/index.ts'
 import { parseTicket } from '../../../overlay/index.ts'
-import { buildRelease, THIRD_RELEASE } from '../../compat/release.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { gridOf, stablePort } from '../../support/machines.ts'
 import { shareDirectory } from '../../support/shared-directory.ts'
@@ -237,22 +236,6 @@ test('a job that only such machines match is not awaited, and moves to the next 
   await first.end()
   await boot(server, ticket, { number: 2 })
   expect(await untilEnded(server, id)).toBe('done')
-})
-
-test('a server of release 0.3 gets its results, and cannot give it a replica', async () => {
-  const server = new Machine({ ROOST_NAME: 'n1' })
-  machines.push(server)
-  server.install(buildRelease(THIRD_RELEASE).entry)
-  await server.up()
-  const pc = await boot(server, await invite(server))
-  const { id } = await server.json('run', '--detach', ...ON_PC, '--', 'echo', 'hello')
-  expect(await untilEnded(server, id)).toBe('done')
-  await server.json('fs', 'mk', 'lab')
-  expect((await pc.ask('/node/replicas', {})).replicas).toEqual([])
-  await pc.end()
-  await server.untilAlive(1)
-  await server.json('fs', 'mkdir', 'lab:/morning')
-  expect((await server.run('logs', id)).stdout).toBe('hello\n')
 })
 
 test('it refuses to create a grid, to join as a member, and to become ephemeral after it has joined', async () => {

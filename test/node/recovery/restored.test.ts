@@ -22,7 +22,8 @@ function volumeWith(...states: ('voter' | 'learner' | 'down' | 'revoked')[]): Da
     const state = states[voters.indexOf(peer)]
     if (state === 'down' || state === 'revoked') throw new RoostError('PEER_UNREACHABLE', 'it is down')
     const replica = { id: 'volume.home.0123456789ab', state, lastIndex: 5, lastTerm: 1, voters, learners: [], run: 1 }
-    return Response.json({ replicas: [replica], contents: [], unreplicated: [], isRetiring: false, hasSetAside: false })
+    const rest = { contents: [], obeyed: [], unreplicated: [], dormantKinds: [], isRetiring: false, hasSetAside: false }
+    return Response.json({ replicas: [replica], ...rest })
   }
   return new DaemonRecovery({
     vo: { roster: { view } },
@@ -33,7 +34,6 @@ function volumeWith(...states: ('voter' | 'learner' | 'down' | 'revoked')[]): Da
       published: async () => [],
       recovery: { hooksOf: () => undefined, setAside: async () => [], mergeNotes: () => [] },
     },
-    outdated: () => [],
   } as never)
 }
 

@@ -28,6 +28,8 @@ function retiring() {
     return Response.json({
       replicas: [],
       contents: [],
+      obeyed: [],
+      dormantKinds: [],
       unreplicated,
       runningCount,
       isRetiring: true,
@@ -46,7 +48,6 @@ function retiring() {
       recovery: { hooksOf: () => undefined },
     },
     membership: { revoke: async () => ({}) },
-    outdated: () => [],
   } as never)
   const advance = async (force = false): Promise<string> =>
     (await recovery.retirementOf('lab-2').advance({ force })).state
@@ -101,7 +102,6 @@ test("a dry run reports the last admin's only machine: as an obstacle to `node r
       },
     },
     workload: () => undefined,
-    outdated: () => [],
   } as never
   const named = [expect.stringContaining("is the last admin's only machine")]
   expect(await new Retirement(parts, 'n1', new Set()).status()).toMatchObject({ obstacles: named })

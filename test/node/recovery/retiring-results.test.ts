@@ -31,7 +31,6 @@ test('a live machine is removed only once its results have moved', async () => {
       },
       workload: () => ({ evacuation: { moveResults } }),
       membership: { revoke: async () => ({}) },
-      outdated: () => [],
     }) as never
   const retirement = new Retirement(partsOf('n1'), 'n2', new Set())
   const advance = () => retirement.advance({ force: false })

@@ -96,7 +96,6 @@ export class CatalogInspector implements GroupInspector<Catalog> {
     return {
       summary: filesText(filesCount),
       owner: this.#heirOf(catalog.owner),
-      format: catalog.volume.format,
       losses,
       warnings,
       moving: movingCount > 0 ? `file data (chunks left: ${movingCount})` : undefined,

@@ -293,8 +293,7 @@ export class Volume {
 
   /** Returns whether this node's store may have objects that only a set-aside replica or a branch of the catalog refers to. */
   mayHoldSetAside(): boolean {
-    const { groups, self } = this.#host
-    return this.hasBranch || groups.recovery?.mayHoldSetAside(VOLUMES_KIND, this.name, self) === true
+    return this.hasBranch || this.#host.groups.recovery?.mayHoldSetAside(VOLUMES_KIND, this.name) === true
   }
 
   /** Adds or removes a catalog replica. A removal must leave at least `votersCountMin` voters. */

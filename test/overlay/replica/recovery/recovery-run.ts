@@ -26,11 +26,10 @@ interface Machine {
   groups?: MachineGroups
 }
 
-/** One group on all machines. Orders spread like roster statements, except to the `outdated` machines. */
+/** One group on all machines. Orders spread like roster statements. */
 export class RecoveryRun {
   readonly sim: Simulation
   readonly ids: PeerId[]
-  readonly outdated = new Set<PeerId>()
   readonly acknowledged: string[] = []
   /** The log index at which each write was applied. */
   readonly indexes = new Map<string, number>()
@@ -112,7 +111,7 @@ export class RecoveryRun {
   }
 
   spread(among: readonly PeerId[], added: readonly Rebuild[] = []): void {
-    const machines = among.filter((id) => !this.outdated.has(id)).map((id) => this.#machines.get(id)!)
+    const machines = among.map((id) => this.#machines.get(id)!)
     const all = [...machines.flatMap(({ known }) => known), ...added]
     for (const machine of machines) {
       machine.known = [...new Set([...machine.known, ...all])]
@@ -137,7 +136,6 @@ export class RecoveryRun {
       disks: machine.disks,
       directory: this.#directory,
       onEvent: () => {},
-      outdated: () => [...this.outdated],
     }))
     groups.recovery.follow({ rebuilds: machine.known, retiring: new Set() })
     const make = (): Notes => {

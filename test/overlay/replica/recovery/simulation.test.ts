@@ -1,6 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { GroupRecovery, shuffle } from '../../../../overlay/index.ts'
-import { ReleaseFence } from '../../../../overlay/replica/recovery/release-fence.ts'
 import { ReplicaCopy } from '../../../../overlay/replica/recovery/replica-copy.ts'
 import { StateMachine } from '../../../../overlay/replica/state/index.ts'
 import { RecoveryRun } from './recovery-run.ts'
@@ -14,14 +13,13 @@ const NOT_DESTROYED = 'no acknowledged write is destroyed'
 afterEach(() => void vi.restoreAllMocks())
 
 /** Recovers a minority while the majority keeps writing behind a partition. Returns the invariants that were broken. */
-async function play(seed: number, isMajorityOutdated: boolean): Promise<string[]> {
+async function play(seed: number): Promise<string[]> {
   const run = new RecoveryRun(seed, seed % 2 === 0 ? 3 : 5)
   const { sim, ids } = run
   await run.start()
   const lost = shuffle([...ids], sim.rng)
   const survivors = lost.splice(0, Math.floor(ids.length / 2))
   const best = survivors.at(-1)!
-  if (isMajorityOutdated) for (const id of lost) run.outdated.add(id)
   const split = async (...sides: string[][]): Promise<void> => {
     sim.network.partition(sides)
     await sim.run(SETTLE_MS)
@@ -68,8 +66,6 @@ async function play(seed: number, isMajorityOutdated: boolean): Promise<string[]
     broken.push(STOPPED)
 
   sim.network.heal()
-  run.outdated.clear()
-  run.spread(ids)
   await sim.runTask(
     () => Promise.allSettled(lost.map((id) => run.clientAt(best).change('add', id, { timeoutMs: SETTLE_MS }))),
     2 * SETTLE_MS,
@@ -79,42 +75,25 @@ async function play(seed: number, isMajorityOutdated: boolean): Promise<string[]
   return broken
 }
 
-test.each([
-  ['learns of the recovery', false],
-  ['runs the first release', true],
-])('an old majority that %s does not split the group', async (_, isOutdated) => {
-  for (let seed = 1; seed <= 12; seed++) expect(await play(seed, isOutdated), `seed ${seed}`).toEqual([])
+test('an old majority that learns of the recovery does not split the group', async () => {
+  for (let seed = 1; seed <= 12; seed++) expect(await play(seed), `seed ${seed}`).toEqual([])
 })
 
 test.each([
-  [
-    'old replicas stay open',
-    STOPPED,
-    false,
-    () => vi.spyOn(GroupRecovery.prototype, 'isCurrent').mockReturnValue(true),
-  ],
-  [
-    'the first release is not fenced',
-    ONE_HISTORY,
-    true,
-    () => vi.spyOn(ReleaseFence.prototype, 'run').mockResolvedValue(),
-  ],
-  ['the fence is not stored', STOPPED, true, () => vi.spyOn(ReleaseFence.prototype, 'receive').mockReturnValue()],
+  ['old replicas stay open', STOPPED, () => vi.spyOn(GroupRecovery.prototype, 'isCurrent').mockReturnValue(true)],
   [
     'diverged replicas are deleted',
     NOT_DESTROYED,
-    false,
     () => vi.spyOn(ReplicaCopy.prototype, 'divergenceFrom').mockReturnValue(undefined),
   ],
   [
     'the log is not replayed',
     KEPT,
-    false,
     () => vi.spyOn(ReplicaCopy.prototype, 'replay').mockImplementation(async (service) => new StateMachine(service)),
   ],
-])('planted bug: if %s, "%s" fails', async (_, invariant, isOutdated, plant) => {
+])('planted bug: if %s, "%s" fails', async (_, invariant, plant) => {
   plant()
-  expect(await play(2, isOutdated)).toContain(invariant)
+  expect(await play(2)).toContain(invariant)
 })
 
 test('a group with a quorum is left alone, even during an election', async () => {

@@ -92,7 +92,7 @@ test("after its owner has rebuilt a volume, another member's machine merges its 
     expect.stringContaining('home:/large (volume quota exceeded)'),
   ])
   expect(await as(owner, (user) => user.look('/new'))).toMatchObject({ owner: away, mode: 0o600 })
-  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)).toBe(true)
+  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME)).toBe(true)
 
   // The retry brings only what was refused.
   await as(owner, (user) => user.remove('/filler', '/new', copy))
@@ -102,7 +102,7 @@ test("after its owner has rebuilt a volume, another member's machine merges its 
     '/both': 'owner',
     '/large': 'x'.repeat(60),
   })
-  expect([merges.notes(), groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)]).toEqual([[], false])
+  expect([merges.notes(), groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME)]).toEqual([[], false])
 })
 
 test('a rename does not undo a chmod in the rebuilt volume', async () => {
@@ -142,7 +142,7 @@ test('a second machine does not repeat the changes that the first has merged', a
   startMerges(second)
   await sim.run(SETTLE_MS)
   expect(await as(owner, (user) => user.tree())).toEqual({ '/before': 'old', '/both': 'old', '/gone': 'old' })
-  expect(groupsAt(second).recovery.mayHoldSetAside('volume', VOLUME, second)).toBe(false)
+  expect(groupsAt(second).recovery.mayHoldSetAside('volume', VOLUME)).toBe(false)
 })
 
 test('a merge applies groups and settings, names what it leaves out, and keeps the replica for its snapshots', async () => {
@@ -215,7 +215,7 @@ test('a merge waits while a group of the same name would show its files to anoth
     { detail: expect.stringContaining(`would show them to ${third}`), hint: expect.stringContaining('roost fs group') },
   ])
   expect(await as(owner, (user) => user.tree())).not.toHaveProperty('/secret')
-  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)).toBe(true)
+  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME)).toBe(true)
 
   await setGroup([], [third])
   await as(away, ({ daemon }) => merges.mergeNow(VOLUME, daemon.member))
@@ -240,7 +240,7 @@ test('a replica is kept, and not merged into a later volume of the same name', a
   await sim.run(SETTLE_MS)
   expect(merges.notes()).toMatchObject([{ detail: expect.stringContaining('belong to an earlier volume') }])
   expect(await as(owner, (user) => user.tree())).toEqual({})
-  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)).toBe(true)
+  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME)).toBe(true)
 })
 
 test('a merge whose record cannot be stored still reports its conflicts after the retry', async () => {
@@ -256,12 +256,12 @@ test('a merge whose record cannot be stored still reports its conflicts after th
   const merges = startMerges(away, disk)
   await sim.run(SETTLE_MS)
   expect(merges.notes()).toMatchObject([{ detail: expect.stringContaining('the disk is full') }])
-  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)).toBe(true)
+  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME)).toBe(true)
 
   disk.isFull = false
   await sim.run(2 * SETTLE_MS)
   expect(merges.notes()).toMatchObject([{ detail: expect.stringContaining('saved as home:/both.conflict-') }])
-  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME, away)).toBe(false)
+  expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME)).toBe(false)
 })
 
 test('no replica obeys a member who does not own the volume, and no other node acts for its owner', async () => {
