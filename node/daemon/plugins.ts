@@ -32,10 +32,7 @@ export async function startPlugins(
   return host
 }
 
-/**
- * Returns the formats of the configured built-in plugins. They belong in the node's first descriptor, because releases
- * before 0.4 take a replica without them for an old one, and refuse writes.
- */
+/** Returns the attributes of the configured built-in plugins that belong in the node's first descriptor. */
 export async function loadFormats(configured: DaemonOptions['plugins'], builtIn: BuiltInPlugins): Promise<Attributes> {
   const formats = {}
   for (const [name, load] of Object.entries(builtIn))

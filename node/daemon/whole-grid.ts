@@ -46,7 +46,7 @@ export function connectWholeGrid({ discovery, client, network, vo, fanOut: limit
         .catch(() => undefined)
       const live = nodes?.filter(({ state }) => state === 'alive') ?? []
       for (const { id, addresses } of live) network.know(id, addresses)
-      return { nodes: live, isComplete: nodes !== undefined && client?.hasGatewayCensus === true }
+      return { nodes: live, isComplete: nodes !== undefined }
     },
   })
 }

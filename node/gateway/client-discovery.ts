@@ -29,8 +29,6 @@ export interface ClientDiscoveryDependencies {
   readonly search: (gateway: PeerId, search: GatewaySearch, signal: FindOptions['signal']) => Promise<FindResult>
   readonly onAddress: (peer: PeerId, addresses: readonly string[]) => void
   readonly store: (kept: Plain) => void
-  /** Lists the roster's nodes, without clients. */
-  readonly enrolled: () => readonly { readonly id: PeerId }[]
   readonly isNetworkBooted?: (peer: PeerId) => boolean
   /** Ranks a node as a gateway. Lower is better. */
   readonly rankOf: (peer: PeerId) => number
@@ -52,8 +50,6 @@ export interface ClientDiscoveryOptions {
 export class ClientDiscovery implements Discovery {
   /** Whether the gateway's list is only one of several cells. */
   isListPartial = false
-  /** Whether the gateway can list the other cells, which one of release 0.2 cannot. */
-  hasGatewayCensus = false
   readonly #parts: ClientDiscoveryDependencies
   readonly #plugins: readonly string[]
   readonly #owner: DescriptorOwner
@@ -173,8 +169,7 @@ export class ClientDiscovery implements Discovery {
     const { runtime, onAddress, store } = this.#parts
     const attempts = this.#candidates().map((one) => () => this.#ask(one))
     const { peer, view } = await staggered(attempts.slice(0, ASKED_COUNT_MAX), STAGGER_MS)
-    this.hasGatewayCensus = view.hasSeveralCells !== undefined
-    this.isListPartial = view.hasSeveralCells ?? (await this.#findsUnlisted(peer, view))
+    this.isListPartial = view.hasSeveralCells
     const nodes = view.nodes.filter(({ id }) => id !== runtime.self)
     for (const { id, addresses } of nodes) onAddress(id, addresses)
     this.#setNodes(nodes.map((node) => ({ ...node, sinceMs: runtime.nowMs - node.sinceMs })))
@@ -183,15 +178,6 @@ export class ClientDiscovery implements Discovery {
     this.#setContacts([...nodes.map(({ id, addresses }) => ({ peer: id, addresses })), ...this.#contacts])
     if (JSON.stringify(this.kept()) !== before) store(this.kept())
     return peer
-  }
-
-  /** Returns whether a gateway's list lacks a live node of the roster, or may do so. */
-  async #findsUnlisted(gateway: PeerId, { nodes }: GatewayView): Promise<boolean> {
-    const listed = new Set(nodes.map(({ id }) => id))
-    if (this.#parts.enrolled().every(({ id }) => listed.has(id))) return false
-    const search = { where: 'true', count: 1, timeoutMs: STAGGER_MS, except: [...listed] }
-    const result = await this.#parts.search(gateway, search, undefined).catch(() => undefined)
-    return !result?.explanation.complete || result.candidates.length > 0
   }
 
   async #ask(peer: PeerId): Promise<{ peer: PeerId; view: GatewayView }> {
@@ -245,20 +231,13 @@ export class ClientDiscovery implements Discovery {
 
 function explainFailure(cause: unknown): RoostError {
   const errors = (cause instanceof AggregateError ? cause.errors : [cause]).map((error) => asRoostError(error))
-  const isTooOld = errors.some(({ code }) => code === 'ROUTE_NOT_FOUND')
   return (
     errors.find(({ code }) => code.startsWith('CREDENTIAL_')) ??
-    new RoostError(
-      'PEER_UNREACHABLE',
-      `this client cannot reach any node ${isTooOld ? 'that serves clients' : 'of the grid'}`,
-      {
-        cause,
-        certain: true,
-        hint: isTooOld
-          ? 'upgrade roost on the machine that invited you'
-          : "check this machine's network, and that at least one node is up; if all have moved, run `roost node net connect HOST[:PORT]`",
-      },
-    )
+    new RoostError('PEER_UNREACHABLE', 'this client cannot reach any node of the grid', {
+      cause,
+      certain: true,
+      hint: "check this machine's network, and that at least one node is up; if all have moved, run `roost node net connect HOST[:PORT]`",
+    })
   )
 }
 

@@ -42,7 +42,6 @@ export function startClientDiscovery(
       },
       onAddress: (peer, addresses) => network.know(peer, addresses),
       store,
-      enrolled: () => vo.members.nodes(),
       isNetworkBooted: (peer) => vo.roster.view.isNetworkBooted(peer),
       rankOf: (peer) => rankOf(peer, vo),
     },

@@ -34,7 +34,6 @@ export interface EvictionRequest {
 
 export interface LendingReport {
   readonly offer: Offer & { readonly moveAfterMs: number; readonly resumeAfterMs: number }
-  /** Reported outside `offer`, in which released daemons accept no new fields. */
   readonly exemptsOwner?: boolean
   readonly evictions?: Eviction[]
   /** Whether paused jobs that are better off waiting may stay after `moveAfterMs`. */

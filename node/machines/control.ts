@@ -134,11 +134,7 @@ export class MachineControl {
     }
     const settings = machineSettingsSchema.safeParse(reply)
     if (settings.success) return settings.data
-    const error = errorFromRecord((reply as { error?: unknown } | null)?.error)
-    if (error.code !== 'ROUTE_NOT_FOUND') throw error
-    throw new RoostError('NODE_TOO_OLD', `${name} runs an older roost, which cannot be changed from another machine`, {
-      hint: 'upgrade it, or use `roost node` on that machine',
-    })
+    throw errorFromRecord((reply as { error?: unknown } | null)?.error)
   }
 
   #nameOf(node: string): string {

@@ -18,7 +18,7 @@ export interface GridHealthDependencies extends SurveyDependencies {
  * settings or the output of the owner's commands, so only their state is shared.
  */
 const PUBLIC_CHECKS =
-  /^(admins?|certificate|clock|listening|membership|older|peers?|quorum|reach|rebuilt|renewal|retiring|versions|volume)\b/
+  /^(admins?|certificate|clock|listening|membership|older|peers?|quorum|reach|renewal|retiring|versions|volume)\b/
 /** How long an answer to peers is reused, because computing it sends requests to further peers. */
 const REUSE_MS = 2_000
 const ANSWER_MS_MAX = 20_000
@@ -67,8 +67,7 @@ export class GridHealth {
     const response = await network.peerFetch(id)('http://peer/doctor/shared', { signal })
     const reply = doctorReplySchema.safeParse(await boundedJson(response, ANSWER_BYTES_MAX))
     if (reply.success) return reply.data.checks
-    const detail = response.status === 404 ? 'runs an older roost, which does not share its checks' : 'sent no checks'
-    return [{ name: 'daemon', state: 'warning', detail, hint: `run \`roost doctor\` on ${name}` }]
+    return [{ name: 'daemon', state: 'warning', detail: 'sent no checks', hint: `run \`roost doctor\` on ${name}` }]
   }
 
   #explainSilence(node: NodeInfo): Check {

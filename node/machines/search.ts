@@ -92,10 +92,6 @@ export class MachineSearch implements SearchSurface {
         `http://peer/find/watch?${new URLSearchParams({ where }).toString()}`,
         { signal },
       )
-      if (response.status === 404)
-        throw new RoostError('NODE_TOO_OLD', "this client's gateway cannot run standing queries", {
-          hint: 'upgrade roost on the gateway that `roost status` names',
-        })
       for await (const text of boundedLines(response)) {
         const value = JSON.parse(text) as { error?: unknown }
         if (value.error) throw errorFromRecord(value.error)

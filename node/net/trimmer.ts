@@ -1,6 +1,6 @@
 /**
  * Closes the least recently used connections while a node has too many. Both ends must agree, so neither takes the
- * closure for a failure, and a daemon that lacks the protocol keeps its connections.
+ * closure for a failure.
  *
  * No message is lost. Each end sends nothing after its part of the `close` exchange, and the stream is ordered, so the
  * reply proves that both directions are empty. Later messages wait, and then open a new connection.

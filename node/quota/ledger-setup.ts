@@ -57,8 +57,7 @@ export async function createFirstLedger(parts: QuotaAdminDependencies): Promise<
 /** Names a new ledger in the roster, and waits until it works. A node with the old one's history is asked to create it. */
 export async function createLedger(parts: QuotaAdminDependencies, answered: readonly Candidate[]): Promise<void> {
   const { vo, quotas, runtime, sleep } = parts
-  // The first release announces no job format.
-  const hosts = answered.filter((node) => node.attributes['JobFormat'] && mayStoreOn(parts.nodes, node))
+  const hosts = answered.filter((node) => mayStoreOn(parts.nodes, node))
   const creator =
     hosts.find(({ attributes }) => attributes[LEDGER_REPLICA_ATTRIBUTE])?.id ??
     (parts.isClient ? hosts[0]?.id : runtime.self)

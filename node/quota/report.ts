@@ -1,17 +1,7 @@
-import {
-  ACCOUNTS_COUNT_MAX,
-  asRoostError,
-  QUOTA_RESOURCES,
-  QUOTA_SCALES,
-  quotaPeriodAt,
-  QUOTAS_ATTRIBUTE,
-} from '../../overlay/index.ts'
+import { ACCOUNTS_COUNT_MAX, asRoostError, QUOTA_RESOURCES, QUOTA_SCALES, quotaPeriodAt } from '../../overlay/index.ts'
 import type { AccountUse, PeerId, QuotaAccount } from '../../overlay/index.ts'
 import type { QuotaReport } from '../api/index.ts'
-import { survey, type QuotaAdminDependencies } from './ledger-setup.ts'
-
-/** The most nodes that a warning names. */
-const NAMED_COUNT_MAX = 8
+import type { QuotaAdminDependencies } from './ledger-setup.ts'
 
 type Row = QuotaReport['quotas'][number]
 type Holder = Pick<Row, 'kind' | 'id' | 'name'> & { readonly account: QuotaAccount }
@@ -36,14 +26,6 @@ export async function reportQuotas(parts: QuotaAdminDependencies, filter: Filter
     const { message, hint } = asRoostError(thrown)
     warnings.push(`${message}; members with a quota cannot start jobs or add data`, hint)
   }
-  const outdated = (await survey(parts)).filter(({ attributes }) => !attributes[QUOTAS_ATTRIBUTE])
-  if (outdated.length > 0 && quotas.rules.ledger)
-    warnings.push(
-      `an older roost does not enforce quotas; upgrade it on ${outdated
-        .slice(0, NAMED_COUNT_MAX)
-        .map(({ name }) => name)
-        .join(', ')}`,
-    )
   const { defaults } = quotas.rules
   const nameOf = (id: PeerId): string => nodes.get(id)?.name ?? vo.roster.view.nodes.get(id)?.name ?? id
   return {

@@ -152,7 +152,7 @@ function times(factor: number): (value: AttributeValue) => AttributeValue {
   return (value) => (typeof value === 'number' ? value * factor : value)
 }
 
-/** The built-in attributes that the first release lacks, in lower case. */
+/** The built-in attributes, in lower case, that stored settings and signed records may have as labels of any type. */
 const LATER_KEYS: ReadonlySet<string> = new Set([
   ...'gpudevices jobcores jobmemory modulenames modulefilter jobformat freegpus freegpumemory mounts enrolled'.split(
     ' ',
@@ -174,10 +174,7 @@ const LATER_KEYS: ReadonlySet<string> = new Set([
   'starvedunits',
 ])
 
-/**
- * Returns the type that an attribute must have, if any. A name that became built in after the first release may still
- * be a node's own label, of any type.
- */
+/** Returns the type that an attribute must have, if any. */
 export function requiredKind(name: string): AttributeKind | undefined {
   return LATER_KEYS.has(name.toLowerCase()) ? undefined : knownAttribute(name)?.kind
 }

@@ -119,10 +119,7 @@ export class AuditLog {
     const { answers, unreached } = await fanOut(nodes, ({ id }) => work(id), this.#ports.fanOut)
     return {
       answered: new Set(answers.map(({ node }) => node.id)),
-      unanswered: unreached.map(({ node, code, reason }) => ({
-        id: node,
-        reason: code === 'PROTOCOL_UNKNOWN' ? 'its version of roost keeps no audit log' : reason,
-      })),
+      unanswered: unreached.map(({ node, reason }) => ({ id: node, reason })),
     }
   }
 

@@ -30,8 +30,6 @@ export class Replicator {
   /** For each peer and chain, the index of the first batch that the peer lacks. */
   readonly #acknowledged = new Map<PeerId, Map<string, number>>()
   readonly #candidates = new Map<PeerId, readonly PeerId[]>()
-  /** The peers that run a version without an audit log. */
-  readonly #unable = new Set<PeerId>()
   /** The peers from which this restored node has fetched its lost batches. */
   readonly #reclaimed = new Set<PeerId>()
 
@@ -44,7 +42,6 @@ export class Replicator {
   /** Forgets what is known about a node that has joined, restarted or failed. */
   nodeChanged(node: PeerId): void {
     this.#acknowledged.delete(node)
-    this.#unable.delete(node)
     this.#candidates.clear()
   }
 
@@ -73,19 +70,17 @@ export class Replicator {
     let isDone = true
     for (const peer of this.#candidatesFor(this.#env.self, up).slice(0, CANDIDATES_COUNT_MAX))
       try {
-        if (!this.#reclaimed.has(peer) && !this.#unable.has(peer))
+        if (!this.#reclaimed.has(peer))
           await reclaimFrom(peer, this.#env, this.#store).then(() => this.#reclaimed.add(peer))
-      } catch (thrown) {
-        if (asRoostError(thrown).code === 'PROTOCOL_UNKNOWN') this.#unable.add(peer)
-        else isDone = false
+      } catch {
+        isDone = false
       }
     return isDone
   }
 
   async #spread(origin: PeerId, chains: readonly string[], up: readonly PeerId[]): Promise<boolean> {
     const { self } = this.#env
-    const candidates = this.#candidatesFor(origin, up).filter((peer) => !this.#unable.has(peer))
-    candidates.splice(CANDIDATES_COUNT_MAX)
+    const candidates = this.#candidatesFor(origin, up).slice(0, CANDIDATES_COUNT_MAX)
     let isDone = true
     const placeCopy = async (): Promise<void> => {
       for (let peer = candidates.shift(); peer !== undefined && peer !== self; peer = candidates.shift())
@@ -94,8 +89,7 @@ export class Replicator {
           return
         } catch (thrown) {
           const { code } = asRoostError(thrown)
-          if (code === 'PROTOCOL_UNKNOWN') this.#unable.add(peer)
-          else isDone = false
+          isDone = false
           if (code === 'CANCELLED' || (code === 'CONFLICT' && origin !== self)) return
         }
     }

@@ -59,7 +59,6 @@ export function unreachedNode(
   if (thrown instanceof Error && thrown.name === 'ZodError')
     return { ...named, code: 'MESSAGE_MALFORMED', reason: 'its answer is malformed' }
   const { code, message } = asRoostError(thrown)
-  if (code === 'ROUTE_NOT_FOUND')
-    return { ...named, code, reason: 'it runs an older version of roost, or the plugin is disabled' }
+  if (code === 'ROUTE_NOT_FOUND') return { ...named, code, reason: 'the plugin does not run there' }
   return { ...named, code, reason: message.split(id).join(named.name).slice(0, REASON_CHARS_MAX) }
 }

@@ -111,6 +111,6 @@ export interface Directory extends JobDirectory {
   readonly applications: ApplicationDirectory
   /** Sets how this node verifies the copies of services. The job plugin calls it. */
   verifyCopiesWith?(verify: VerifyCopy): void
-  /** Provider records under keys that are private to the plugin. Absent in older daemons. */
+  /** Provider records under keys that are private to the plugin. */
   readonly providers?: Providers
 }

@@ -126,7 +126,7 @@ export class ApplicationReader {
       isEnough: () => isOver,
     }
     const confirmed = this.#askProviders(read, how)
-    // Released nodes and clients publish only to the shard, so the DHT alone cannot show that a name is unused.
+    // Clients publish only to the shard, so the DHT alone cannot show that a name is unused.
     const decisive =
       providers?.hasFallback === false ? confirmed : this.#ask([shardOf(name, vo, env.crypto)], read, how)
     const work = Promise.all([confirmed, decisive.then((result) => (isAnswered = result))])

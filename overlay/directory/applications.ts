@@ -16,7 +16,7 @@ import type { ApplicationStoreLimits, Page, PageRequest } from './application-st
 /**
  * The VO's application directory. A name resolves to provider records in the DHT, and each provider is asked for its
  * signed records. Those are also stored on the nodes closest to the name's shard, for searches by expression and for
- * released nodes. A shard accepts a record only from its publisher and keeps it for its time to live. A record
+ * the names that clients publish. A shard accepts a record only from its publisher and keeps it for its time to live. A record
  * disappears immediately if it is withdrawn or the publisher is known to be down.
  */
 

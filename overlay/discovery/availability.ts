@@ -25,10 +25,10 @@ export interface Presence {
 
 export const UNKNOWN_AVAILABILITY: Availability = { kind: 'unknown', share: 0.5, isStated: false }
 
-/** Later versions may append words. Release 0.3 ignores `guessed`, and so takes a guess for learned. */
+/** Further words may follow, such as `ephemeral` and `away`. */
 const VALUE = /^(always|sometimes|unknown) (100|\d\d?)% (stated|learned)( guessed)?(?: |$)/
 
-/** Returns a node's advertised availability, or `undefined` if the node is unknown or runs a release without it. */
+/** Returns a node's advertised availability, or `undefined` if the node is unknown or advertises none. */
 export function availabilityOf(node: Pick<NodeInfo, 'attributes'> | undefined): Availability | undefined {
   const value = node?.attributes[AVAILABILITY_ATTRIBUTE]
   const match = typeof value === 'string' ? VALUE.exec(value) : null

@@ -205,7 +205,7 @@ export class StandingQuery {
       budget.longPollCount--
       if (reply === undefined) return false
       this.#record(node, reply)
-      // An early reply without a change comes from a node that is too old or too busy to wait.
+      // An early reply without a change comes from a node that is too busy to wait.
       if (reply.type === state && callEnv.nowMs - startMs < LONG_POLL_MS / 2)
         await this.#sleep(this.#pollMs(node), wait)
       return true

@@ -5,7 +5,7 @@ import { shape, type CallWire } from '../env/index.ts'
 export interface LiveRequest {
   readonly where: string
   readonly rank?: string
-  /** Asks the node to delay its reply while it would have this type. A node may ignore it, as the first release does. */
+  /** Asks the node to delay its reply while it would have this type. A busy node replies at once. */
   readonly waitWhile?: LiveReply['type']
 }
 

@@ -15,8 +15,8 @@ export type Update =
 export interface Piggyback {
   readonly updates: readonly Update[]
   /**
-   * The `peerKey`s of recently dead members, in place of their updates. Older nodes ignore them. In a ping, the field
-   * also says that the ack may use it.
+   * The `peerKey`s of recently dead members, in place of their updates. In a ping, the field also says that the ack
+   * may use it.
    */
   readonly deadKeys?: readonly number[] | undefined
 }
@@ -39,16 +39,16 @@ export type MembershipMessage =
   | {
       readonly type: 'gossip'
       readonly updates: readonly Update[]
-      /** The sender addresses every member that needs these updates. Older nodes ignore this and gossip them. */
+      /** The sender addresses every member that needs these updates. */
       readonly isDirect?: boolean | undefined
       /** Asks the receiver to relay the deaths to the members that share this many low key bits with it. */
       readonly relayBits?: number | undefined
-      /** Asks the receiver to pass new deaths on to its neighbours. Older nodes gossip them. */
+      /** Asks the receiver to pass new deaths on to its neighbours. */
       readonly isFlooded?: boolean | undefined
     }
   /** Asks for the receiver's own descriptor. */
   | { readonly type: 'introduce' }
-  /** Asks for the deaths behind some `deadKeys`. It goes only to their sender, because older nodes reject it. */
+  /** Asks for the deaths behind some `deadKeys`. */
   | { readonly type: 'missed'; readonly keys: readonly number[] }
 
 /** The maximum number of updates in a message. At most `DESCRIPTOR_COUNT_MAX` of them carry a descriptor. */

@@ -18,7 +18,7 @@ export type GuestsMessage =
   | {
       readonly type: 'push'
       readonly visits: readonly Registration[]
-      /** The recipient need not forward these. Older nodes forward them once. */
+      /** The recipient need not forward these. */
       readonly isLast?: boolean | undefined
     }
   | { readonly type: 'give'; readonly visits: readonly Registration[] }

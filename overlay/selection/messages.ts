@@ -34,9 +34,9 @@ export type SelectionMessage =
   | (Updates & {
       readonly type: 'push'
       readonly within: number
-      /** Asks a relay to reply with `ack`. Older nodes neither ask nor reply. */
+      /** Asks a relay to reply with `ack`. */
       readonly wantsAck?: boolean | undefined
-      /** Asks the recipient to forward the descriptors to its successors, once. Older nodes leave that to anti-entropy. */
+      /** Asks the recipient to forward the descriptors to its successors, once. */
       readonly isFlooded?: boolean | undefined
     })
   | (CellName & { readonly type: 'ack' })

@@ -43,8 +43,8 @@ export function isGroupInUse(group: string, hooks: GroupHooks | undefined): bool
 }
 
 /**
- * Returns whether all members know about standbys. An older leader would give each a vote, which is safe but defeats
- * them. A member that this node has not heard of since it started counts as it did before.
+ * Returns whether all members advertise their availability, by which votes are given. A simulator's baseline leaves it
+ * out to get fixed votes. A member that this node has not heard of since it started counts as it did before.
  */
 export function allowsStandbys(nodes: KnownNodes, configuration: GroupConfiguration): boolean {
   return peersOf(configuration).every((peer) => {

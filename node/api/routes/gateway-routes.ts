@@ -12,7 +12,7 @@ const signedSchema = z.object({ expiresMs: z.number(), signature: z.string().max
 export const gatewayViewSchema = z.object({
   nodes: z.array(z.object({ ...nodeSchema.shape, signed: signedSchema.optional() })).max(100_000),
   plugins: z.array(z.string()),
-  hasSeveralCells: z.boolean().optional(),
+  hasSeveralCells: z.boolean(),
 })
 const gatewaySearchSchema = findRequestSchema.extend({
   timeoutMs: z.number().min(0).max(600_000),

@@ -1,5 +1,5 @@
 import type { NodeInfo, WholeGrid } from '../../../overlay/contract/index.ts'
-import { asRoostError, isAway, RoostError } from '../../../overlay/index.ts'
+import { isAway, RoostError } from '../../../overlay/index.ts'
 import type { NetLink } from '../../api/index.ts'
 import type { Network } from '../../net/index.ts'
 import type { Reconnection } from '../reconnect/index.ts'
@@ -23,13 +23,7 @@ export async function listLinks(parts: LinkParts, nameOrId?: string): Promise<Ne
 /** Probes the link to a node, and describes it. */
 export async function measureLink(parts: LinkParts, nameOrId: string, signal: AbortSignal): Promise<NetLink> {
   const node = await resolveOther(parts, nameOrId)
-  await parts.network.links.probe(node.id, signal).catch((cause: unknown) => {
-    if (asRoostError(cause).code !== 'PROTOCOL_UNKNOWN') throw cause
-    throw new RoostError('PROTOCOL_UNKNOWN', `${node.name} runs an older roost, which does not answer probes`, {
-      hint: `upgrade roost on ${node.name}`,
-      cause,
-    })
-  })
+  await parts.network.links.probe(node.id, signal)
   return describeLink(parts, node)
 }
 

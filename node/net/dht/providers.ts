@@ -1,6 +1,6 @@
 /**
- * Publishes and finds kad-dht provider records. kad-dht stores, serves and expires the records, so
- * released nodes hold them too. Its `provide` and `findProviders` are not used: they wait for every sleeping node, dial
+ * Publishes and finds kad-dht provider records. kad-dht stores, serves and expires the records.
+ * Its `provide` and `findProviders` are not used: they wait for every sleeping node, dial
  * 20 nodes, stop at 20 providers however stale, and do not replace lost holders. This sends the same messages to the
  * few nodes closest to the key.
  */

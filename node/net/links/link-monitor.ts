@@ -91,7 +91,7 @@ export class LinkMonitor implements Links {
     const { receive } = this.#trafficOf(peer)
     if (!receive.add(sample, this.#calls.wallMs)) return
     const { bitsPerS, isLowerBound } = receive.get() ?? sample
-    // An older peer refuses the report.
+    // If the report is lost, the peer keeps its previous estimate.
     this.#calls.call(peer, { receive: { bitsPerS, isLowerBound } }, { timeoutMs: CALL_MS }).catch(() => {})
   }
 

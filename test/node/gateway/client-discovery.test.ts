@@ -39,10 +39,9 @@ function start(faults = new Map<string, Fault>(), kept?: unknown, parts: object 
         const fault = faults.get(peer)
         if (fault === 'silent') return new Promise(() => {})
         if (fault && fault !== 'no plugins') throw new RoostError(fault, 'refused')
-        return { nodes, plugins: fault ? [] : ['aem'] }
+        return { nodes, plugins: fault ? [] : ['aem'], hasSeveralCells: false }
       },
       search: () => Promise.reject(new Error('unused')),
-      enrolled: () => nodes,
       onAddress: () => {},
       store: () => {},
       rankOf: (peer) => NODES.indexOf(peer),
@@ -58,14 +57,10 @@ test('moves from the inviter to the preferred node, and never lists itself', asy
   expect(client.list().map(({ id }) => id)).toEqual(NODES)
 })
 
-test.each([
-  ['is in another cell', { candidates: [{ id: 'far' }], explanation: { complete: true } }, true],
-  ['may be in a cell that is silent', { candidates: [], explanation: { complete: false } }, true],
-  ['is gone', { candidates: [], explanation: { complete: true } }, false],
-])('learns from a released gateway that an unlisted node %s', async (_where, result, isPartial) => {
-  const client = start(undefined, undefined, { enrolled: () => [{ id: 'far' }], search: async () => result })
+test.each([true, false])('learns from the gateway whether its list is partial: %s', async (hasSeveralCells) => {
+  const client = start(undefined, undefined, { view: async () => ({ nodes: [], plugins: ['aem'], hasSeveralCells }) })
   await client.gateway()
-  expect([client.isListPartial, client.hasGatewayCensus]).toEqual([isPartial, false])
+  expect(client.isListPartial).toBe(hasSeveralCells)
 })
 
 test.each<Fault>(['silent', 'no plugins', 'PEER_UNREACHABLE'])(
@@ -92,7 +87,6 @@ test('finds the grid after a restart although its inviter is gone', async () => 
 test.each<[Fault, object]>([
   ['CALL_TIMEOUT', { code: 'PEER_UNREACHABLE' }],
   ['CREDENTIAL_REVOKED', { code: 'CREDENTIAL_REVOKED' }],
-  ['ROUTE_NOT_FOUND', { hint: expect.stringContaining('upgrade') }],
 ])('explains why no node answers (%s), and recovers at once', async (fault, error) => {
   const faults = new Map([[inviter, fault]])
   const client = start(faults)

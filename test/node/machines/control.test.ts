@@ -72,7 +72,6 @@ test('refuses the owner in the roster once the daemon no longer runs as them', a
 })
 
 test.each([
-  ['{"error":{"code":"ROUTE_NOT_FOUND"}}', { code: 'NODE_TOO_OLD', message: expect.stringMatching(/^lab-1 /) }],
   ['{"error":{"code":"DENIED"}}', { code: 'DENIED' }],
   ['{"incarn', { code: 'PEER_UNREACHABLE', certain: false }],
 ])('forwards only for local callers, and reports the reply %s', async (reply, error) => {

@@ -66,7 +66,7 @@ test('costs one request per candidate and minute while nothing changes, and noth
   expect(sent()).toBe(last)
 })
 
-test('polls nodes that ignore long polls, as those of the first release do', async () => {
+test('polls nodes that answer long polls at once, as busy ones do', async () => {
   const longPolls = vi.spyOn(LongPolls.prototype, 'answer')
   onTestFinished(() => longPolls.mockRestore())
   const { parseRequest } = liveWire

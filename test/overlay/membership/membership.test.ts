@@ -636,12 +636,13 @@ describe('a death in a group that uses relays', () => {
     expect(missing.state(alice)).toBe('dead')
   })
 
-  test('is piggybacked in full for an older node, and in a small group', () => {
-    const [older, small] = [informed(), informed({})]
-    older.hear(bob, ping)
+  test('is piggybacked in full for a node that asks for no keys, and in a small group', () => {
+    const large = informed()
+    const small = informed({})
+    large.hear(bob, ping)
     small.hear(bob, { ...ping, deadKeys: [] })
     const ack = { type: 'ack', probe: 1, sequence: 10, updates: [dead(alice, 1, carol)] }
-    expect([older.sentTo(bob), small.sentTo(bob)]).toEqual([[ack], [ack]])
+    expect([large.sentTo(bob), small.sentTo(bob)]).toEqual([[ack], [ack]])
   })
 
   test('is neither requested if it is known or of a stranger, nor invented on request', () => {
