@@ -5,7 +5,7 @@ import { Writable } from 'node:stream'
 import { afterAll, beforeAll, expect } from 'vitest'
 import { runCommandLine } from '../../../../node/cli/index.ts'
 import { builtInPlugins } from '../../../../node/main.ts'
-import { ENTRY } from '../../../support/entry.ts'
+import { ENTRY, VERSION } from '../../../support/entry.ts'
 import { Machine, until, type Outcome } from '../../../support/machine.ts'
 
 /** A machine with an owner and a home of its own. Its reboot command only writes to `~/reboots`. */
@@ -37,7 +37,7 @@ export class FleetMachine extends Machine {
       stdout: into('stdout'),
       stderr: into('stderr'),
       entry: ENTRY,
-      version: '0',
+      version: VERSION,
       env: this.env,
       builtInPlugins,
       runDaemon: () => expect.unreachable(),
