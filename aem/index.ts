@@ -99,7 +99,7 @@ export const plugin: Plugin = {
   consoleActions: async () => (await import('./commands/index.ts')).consoleActions,
   plainRoutes: async () => (await import('./commands/v1/index.ts')).plainRoutes(),
   routeTable: async () => (await import('./service/routes/index.ts')).JOB_ROUTES,
-  formats: async () => ({ JobFormat: (await import('./service/index.ts')).JOB_FORMAT }),
+  formats: async () => (await import('./service/index.ts')).JOB_PLUGIN_ATTRIBUTES,
   start: async (host) => (await import('./service/index.ts')).startJobs(host),
 }
 

@@ -27,7 +27,7 @@ export interface NotifierDependencies {
 const RETRY_FOR_MS = 3_600_000
 /** How long after an event its notification waits for the submit node, if no other replica can deliver it. */
 const WAIT_FOR_MS = 7 * 86_400_000
-/** Events older than this count as delivered if no replica has a cursor, as after a takeover from the first release. */
+/** Events older than this count as delivered if no replica has a cursor, so that a takeover does not repeat old ones. */
 const FAILOVER_RESEND_MS = 600_000
 /** The interval between scans for undelivered notifications, which a restart or a failover can leave behind. */
 const SCAN_MS = 30_000
@@ -201,7 +201,7 @@ export class Notifier {
     return 'waiting'
   }
 
-  /** Returns undefined if the replica is unreachable, does not have the job yet, or runs the first release. */
+  /** Returns undefined if the replica is unreachable, or does not have the job yet. */
   #ask(node: PeerId, id: JobId, request: RelayRequest): Promise<RelayReply | undefined> {
     return this.#requests.run(() => this.#dependencies.ask(node, id, request)).catch(() => undefined)
   }

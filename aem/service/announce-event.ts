@@ -6,7 +6,7 @@ const ROUTINE_EVENTS: ReadonlySet<string> = new Set(['matched', 'placed', 'unit-
 
 /** Writes a job's event to the daemon's log and publishes it. */
 export function announceEvent(host: Host, event: JobEvent, view: JobView): void {
-  // Followers expand range events themselves. Older ones cannot parse them, and read the log instead.
+  // Followers expand range events themselves.
   const isRange = isRangeEvent(event)
   const level = isRange || ROUTINE_EVENTS.has(event.type) ? 'debug' : 'info'
   host.log[level]({ job: view.id, event: event.type, state: view.state }, 'job event')

@@ -10,7 +10,7 @@ import { FILE_URL, stagingUrlsOf, SUBMIT_ACTION, VerifiedSubmission } from '../p
 import type { JobDescription, JobId, JobReply, JobRequest } from '../protocol/index.ts'
 import { JOB_RETENTION } from '../store/index.ts'
 import { auditedCheck } from './auditing.ts'
-import { formsChains, packChunks, readChunkMessage } from './folders/index.ts'
+import { packChunks, readChunkMessage } from './folders/index.ts'
 import {
   boundedJson,
   checkWith,
@@ -78,8 +78,7 @@ export class ClientJobs implements Service<JobRequest, JobReply> {
   async #sendFolder(path: string, request: Request): Promise<Response> {
     const { statement, chunks } = await readChunkMessage(request)
     const gateway = shape.peerId(statement && originOf(decodeStatement(statement)), 'statement.controller')
-    const content = formsChains(this.#host, gateway) ? await packChunks(chunks) : { chunks }
-    const body = encode({ statement, ...content }) as Uint8Array<ArrayBuffer>
+    const body = encode({ statement, ...(await packChunks(chunks)) }) as Uint8Array<ArrayBuffer>
     const response = await this.#send(gateway, path, { body, signal: request.signal })
     return new Response(response.body, { headers: { 'content-type': 'application/json' } })
   }

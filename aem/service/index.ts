@@ -15,4 +15,4 @@ export type {
 export type { Coverage } from './peers/index.ts'
 export type { JobApp } from './routes/index.ts'
 export { startJobs } from './start.ts'
-export { JOB_FORMAT } from '../protocol/index.ts'
+export { JOB_PLUGIN_ATTRIBUTES } from '../protocol/index.ts'

@@ -43,7 +43,7 @@ export const DESCRIPTIONS: Readonly<Record<string, string>> = {
   KerberosFor: 'members whose jobs get Kerberos tickets',
   StarvedUnits: 'units that get almost no CPU',
   ModuleNames: 'environment modules',
-  JobFormat: 'newest job format it reads',
+  JobFormat: 'it has the job plugin',
   CatalogFormat: 'newest catalog format it reads',
   AlertChannels: 'notifications it can send',
   NodePolicy: 'version of its own policy',

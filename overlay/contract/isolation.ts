@@ -7,7 +7,7 @@ export const JOB_NETWORKS = ['private', 'internet', 'host', 'none'] as const
 
 /** How a node isolates other members' jobs: the reply of `/aem/isolation`. */
 export interface IsolationReport {
-  readonly state: 'on' | 'off' | 'legacy' | 'unavailable'
+  readonly state: 'on' | 'off' | 'unavailable'
   readonly detail: string
   /** What to do about a risk or fault. Absent if there is none. */
   readonly hint?: string

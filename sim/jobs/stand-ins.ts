@@ -35,7 +35,7 @@ export const PLAIN_WORKER = {
   onRangeClaimed: () => {},
 } satisfies Partial<WorkerPorts>
 
-/** A controller that knows nothing of other controllers' jobs, of distances or of data. No replica is outdated. */
+/** A controller that knows nothing of other controllers' jobs, of distances or of data. */
 export const PLAIN_CONTROLLER = {
   inputs: undefined,
   interimJobs: async () => undefined,
@@ -43,11 +43,6 @@ export const PLAIN_CONTROLLER = {
   isAdmin: () => false,
   keeps: async () => false,
   replicasOf: () => [],
-  readsRanges: () => true,
-  readsRunners: () => true,
-  readsLeaseTerms: () => true,
-  readsExtendedLeases: () => true,
-  replicasWithoutUpdates: () => [],
   folderWorkersOf: () => [],
   roundTripMsTo: undefined,
   reachedFrom: undefined,

@@ -149,7 +149,7 @@ class Upload {
     const selection = await selectJobFiles(this.#context, this.#job, this.#inputs, this.#cache, onProgress)
     // A script that worked once must not stop to ask because of its own results.
     const resultBytes = sizeOf(selection.results)
-    const chunking = await this.#chooseChunking(selection, controller)
+    const chunking = this.#chooseChunking(selection)
     let unhashedBytes = 0
     for (const entry of selection.entries)
       if (entry.type === 'file' && !this.#cache.has(entry, chunking)) unhashedBytes += entry.size
@@ -192,13 +192,10 @@ class Upload {
     return snapshot
   }
 
-  async #chooseChunking({ entries }: Selection, controller: string): Promise<Chunking> {
+  #chooseChunking({ entries }: Selection): Chunking {
     const sizes = entries.map((entry) => (entry.type === 'file' ? entry.size : 0))
     const gains = entries.length > UNCUT_ENTRIES_MAX || sizes.some((size) => size > UNCUT_BYTES_MAX)
-    if (!gains || sizes.reduce((sum, size) => sum + size) > CONTENT_DEFINED_BYTES_MAX) return 'fixed'
-    // An older daemon lacks the route. Any other failure recurs in the upload.
-    const answer = await callDaemon(this.#context, `/folders/chunking?controller=${controller}`).catch(() => ({}))
-    return (answer as { chunking?: Chunking }).chunking ?? 'fixed'
+    return gains && sizes.reduce((sum, size) => sum + size) <= CONTENT_DEFINED_BYTES_MAX ? 'content-defined' : 'fixed'
   }
 
   /** Describes the job to the nodes that may run it. Its variables play no part in placement, and are left out. */

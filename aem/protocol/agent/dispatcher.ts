@@ -117,7 +117,7 @@ export class RequestDispatcher {
     }
   }
 
-  /** Renews leases at the controller of each unit. A worker of the first release mixes interim jobs with others. */
+  /** Renews leases at the controller of each unit. The units of a job that became interim after a restore share a request with others. */
   async #renewEach(from: PeerId, request: JobRequest & { type: 'renew' }): Promise<JobReply> {
     const batches = Map.groupBy(
       request.units,
@@ -134,7 +134,7 @@ export class RequestDispatcher {
     const array = controller.jobs.arrayRun(request.jobId)
     if (!array) return { type: 'given-up', reason: 'the array has ended' }
     const ownerOf = (jobId: JobId): string | undefined => controller.jobs.view(jobId)?.owner
-    const records = [...request.results.map(({ record }) => record), ...(request.packed ?? [])]
+    const records = [...request.results.map(({ record }) => record), ...request.packed]
     const [reply] = await Promise.all([
       array.ranges.sync(from, request),
       ...records.map((record) => this.#ledger.take(from, record, { leadership, ownerOf })),
@@ -144,10 +144,7 @@ export class RequestDispatcher {
 
   /** Stores a unit's events and its usage record. The worker resends the report until both are stored. */
   async #applyReport(from: PeerId, report: JobRequest & { type: 'unit-report' }): Promise<JobReply> {
-    const { controller, leadership } = this.#controllers.requireFor(
-      report.home ?? this.#context.runtime.self,
-      report.unitId,
-    )
+    const { controller, leadership } = this.#controllers.requireFor(report.home, report.unitId)
     const ownerOf = (jobId: JobId): string | undefined => controller.jobs.view(jobId)?.owner
     const [reply] = await Promise.all([
       controller.reports.unitReport(from, report),

@@ -81,8 +81,6 @@ export class ArrayRun {
       leaseMs,
       jobs: controller.jobs,
       blocklist: controller.blocklist,
-      readsLeaseTerms: (origin) => controller.readsLeaseTerms(origin),
-      readsRunners: (origin) => controller.readsRunners(origin),
       mayLease: (node, request) =>
         !isFull(array.view) && !array.isUpdating && this.#rules.mayLease(array.view, node, request),
       activeCount: () => this.#active.size,

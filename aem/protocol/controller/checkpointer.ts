@@ -1,8 +1,7 @@
 import { asRoostError, Backoff, type PeerId } from '../../../overlay/index.ts'
 import { checkpointGapMs, awaitsFinalCheckpoint, nextCheckpoint } from '../actions/index.ts'
 import { FOLLOW_MS, SAVE_BACKOFF, SAVE_SILENCE_MS, shorten, STEP_BACKOFF } from '../base/index.ts'
-import { ROUNDS_FORMAT } from '../jobspec/index.ts'
-import { lacksFormat, type ControlledJob } from '../log/index.ts'
+import { type ControlledJob } from '../log/index.ts'
 import {
   delegatesOf,
   isActive,
@@ -27,7 +26,6 @@ import {
   unlessStopping,
   type JobContext,
   type Leadership,
-  type NodesPort,
 } from '../ports/index.ts'
 
 type SaveRequest = JobRequest & { readonly type: 'save' }
@@ -49,10 +47,8 @@ const KEEP_ALIVE_MS = SAVE_SILENCE_MS / 6
 export class Checkpointer {
   readonly #context: JobContext
   readonly #leadership: Leadership
-  readonly #nodes: NodesPort
 
-  constructor(context: JobContext, leadership: Leadership, nodes: NodesPort) {
-    this.#nodes = nodes
+  constructor(context: JobContext, leadership: Leadership) {
     this.#context = context
     this.#leadership = leadership
   }
@@ -84,7 +80,7 @@ export class Checkpointer {
     const units = savedUnits(job.view)
     const keepers = checkpointReplicasOf(this.#leadership)
     const round: Round = { job, checkpoint, units, keepers, failure: undefined }
-    const hasSteps = this.#hasSteps(round)
+    const hasSteps = units.length > 1
     // If the units exit with `CHECKPOINTED_CODE` during a round that fails, another one can still save them.
     const isLastChance = !hasSteps || units.every(isUnitOver)
     const bytes = await (hasSteps ? this.#saveInSteps(round) : this.#askAll(round))
@@ -97,13 +93,6 @@ export class Checkpointer {
     )
     if (hasSteps && job.view.checkpoints?.kept.at(-1)?.number !== checkpoint) this.#tellAll(round, 'abort')
     job.wakeAll()
-  }
-
-  /** Returns whether a round has barriers. Older daemons save the units of a gang without tasks independently. */
-  #hasSteps({ job, units, keepers }: Round): boolean {
-    if (units.length < 2) return false
-    const isOutdated = (node: PeerId): boolean => lacksFormat(this.#nodes.get(node)?.attributes ?? {}, ROUNDS_FORMAT)
-    return job.view.description.tasks !== undefined || ![...keepers, ...units.map(({ node }) => node!)].some(isOutdated)
   }
 
   async #saveInSteps(round: Round): Promise<number> {

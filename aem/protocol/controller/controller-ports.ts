@@ -9,8 +9,8 @@ export interface JobOptions {
   /** The length of unit leases. Default: `LEASE_MS`. */
   readonly leaseMs?: number
   /**
-   * How long this node keeps a unit frozen after its lease has expired. Default: `FROZEN_MS_MAX`. With 0 it behaves like
-   * a worker of job format 3: it kills the unit, waives no lease, and controllers do not wait for it.
+   * How long this node keeps a unit frozen after its lease has expired. Default: `FROZEN_MS_MAX`. With 0 it kills the
+   * unit, waives no lease, and controllers do not wait for it.
    */
   readonly frozenMsMax?: number
   /** Whether placement considers lending hours and availability. Default: true. */

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { checkpointGapMs } from '../actions/index.ts'
 import { FOLLOW_MS, shorten, spanText } from '../base/index.ts'
-import { JOB_FORMAT_ATTRIBUTE, RESUME_FORMAT, resumeOf } from '../jobspec/index.ts'
+import { resumeOf } from '../jobspec/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import {
   isActive,
@@ -121,10 +121,8 @@ export class FileSaver {
   /** Returns why a node is known to be unable to take part in a copy, if it is. */
   #obstacleAt(node: PeerId): string | undefined {
     if (node === this.#context.runtime.self) return undefined
-    const { state, attributes } = this.#nodes.get(node) ?? {}
-    if (state === 'dead' || state === 'left') return `${this.#context.nameOf(node)} is down`
-    const isOutdated = Number(attributes?.[JOB_FORMAT_ATTRIBUTE]) < RESUME_FORMAT
-    return isOutdated ? `${this.#context.nameOf(node)} runs an older version of roost` : undefined
+    const state = this.#nodes.get(node)?.state
+    return state === 'dead' || state === 'left' ? `${this.#context.nameOf(node)} is down` : undefined
   }
 }
 

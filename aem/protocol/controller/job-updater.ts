@@ -1,13 +1,13 @@
 import { asRoostError, Semaphore, type Plain } from '../../../overlay/index.ts'
 import { APPEND_BYTES_MAX, plainBytes, type JobId } from '../base/index.ts'
-import { amend, changedFields, UPDATE_FORMAT, JOB_FORMAT_ATTRIBUTE } from '../jobspec/index.ts'
+import { amend, changedFields } from '../jobspec/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isActive, isFinal, isUnplaced, type JobUpdate, type JobView, type UnitView } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
 import { retryForever, type JobContext } from '../ports/index.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
 import type { JobTable } from './job-table.ts'
-import { refusal, requireAllowed, requireApplicable, requireReadableLog, requireTimeLeft } from './update-checks.ts'
+import { refusal, requireAllowed, requireApplicable, requireTimeLeft } from './update-checks.ts'
 
 /** How long an update waits for placements that are in progress, and how often it checks. */
 const PLACING_MS_MAX = 10_000
@@ -71,7 +71,6 @@ export class JobUpdater {
     if (fields.some((name) => update.changes[name] === undefined))
       throw refusal(jobId, 'the request omits earlier changes', "repeat all of the job's `changes`")
     requireApplicable(view, description, fields, wallMs)
-    requireReadableLog(view, this.#context, this.#ports)
     const { timeMs } = description.limits
     // An element keeps a limit of its own until the array's changes.
     const isRetimed = ({ view: one }: ControlledJob): boolean =>
@@ -88,7 +87,6 @@ export class JobUpdater {
       update,
       prepared,
     )
-    requireReadableLog(view, this.#context, this.#ports)
     if (!(await this.#log(job, update))) throw refusal(jobId, 'it has ended')
     const { statement: _statement, ...inherited } = update
     await Promise.all(retimed.filter((one) => one !== job).map((element) => this.#log(element, inherited)))
@@ -128,15 +126,12 @@ export class JobUpdater {
   }
 
   async #refusalOf({ node, unitId }: UnitView, { statement }: SignedUpdate): Promise<string | undefined> {
-    const outdated = 'its version of roost cannot change a time limit'
-    if (Number(this.#ports.nodes.get(node!)?.attributes?.[JOB_FORMAT_ATTRIBUTE]) < UPDATE_FORMAT) return outdated
     try {
       const reply = await this.#context.ask(node!, { type: 'prepare-limit', unitId: unitId!, update: statement })
       if (reply.type === 'noted') return undefined
       return 'reason' in reply ? reply.reason : 'it did not accept the limit'
     } catch (thrown) {
       const { code, message } = asRoostError(thrown)
-      if (code === 'MESSAGE_MALFORMED') return outdated
       return SILENT_CODES.has(code) ? 'the node does not answer' : message
     }
   }

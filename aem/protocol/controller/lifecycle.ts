@@ -73,7 +73,7 @@ export class JobLifecycle {
     this.#reports = reports
     this.#inputs = ports.inputs
     this.#dependencyWaiter = new DependencyWaiter(context, ports)
-    this.#checkpointer = new Checkpointer(context, leadership, ports.nodes)
+    this.#checkpointer = new Checkpointer(context, leadership)
     this.#fileSaver = new FileSaver(context, leadership, ports.nodes)
     this.#monitor = new UnitMonitor({
       context,

@@ -57,10 +57,7 @@ interface Holder extends Session {
   terms?: LeaseTerms
 }
 
-export interface RangeLeasesPorts extends Pick<
-  ControllerDependencies,
-  'jobs' | 'blocklist' | 'readsLeaseTerms' | 'readsRunners'
-> {
+export interface RangeLeasesPorts extends Pick<ControllerDependencies, 'jobs' | 'blocklist'> {
   readonly context: JobContext
   readonly leaseMs: number
   mayLease(node: PeerId, request: Sync): boolean
@@ -132,7 +129,7 @@ export class RangeLeases {
     const { session, pendingCount, wantedCount, isLast, frozenMsMax } = request
     const own = { node, session }
     const mayLease = (): boolean => this.#ports.mayLease(node, request)
-    const hasSlots = this.#atOnce === undefined || Boolean(request.slots?.heldCount)
+    const hasSlots = this.#atOnce === undefined || request.slots.heldCount > 0
     if (pendingCount === 0 && wantedCount > 0 && this.#unleasedCount < RANGE_COUNT_MIN && hasSlots && mayLease())
       await this.#stealFor(node)
     return this.#mutex.run(async () => {
@@ -161,7 +158,7 @@ export class RangeLeases {
       if (holder) {
         holder.renewedMs = context.runtime.nowMs
         holder.pendingCount = pendingCount + granted.length
-        if (frozenMsMax && this.#ports.readsLeaseTerms(request.home)) holder.terms = { frozenMsMax }
+        if (frozenMsMax) holder.terms = { frozenMsMax }
         holder.isLeaving ||= isLast
         if (isLast) holder.waker.wake()
       }
@@ -170,15 +167,7 @@ export class RangeLeases {
         leaseMs: range.leaseMs,
         indexes: indexesText(range.elements),
       }))
-      const readsPacked = this.#ports.readsRunners(request.home)
-      return {
-        type: 'ranges',
-        ranges,
-        unrecorded,
-        hasMore,
-        readsPacked,
-        ...(slotsCount !== undefined && { slotsCount }),
-      }
+      return { type: 'ranges', ranges, unrecorded, hasMore, ...(slotsCount !== undefined && { slotsCount }) }
     })
   }
 
@@ -208,7 +197,7 @@ export class RangeLeases {
   /** Returns a session's part of the concurrency limit. One that gets none still slows down ordinary placement. */
   #grantSlots(own: Session, { slots }: Sync, hasMore: boolean): number | undefined {
     const atOnce = this.#atOnce
-    if (atOnce === undefined || !slots) return undefined
+    if (atOnce === undefined) return undefined
     if (!hasMore && !this.#holders.has(keyOf(own))) return 0
     const holder = this.#holderOf(own)
     const freeCount = atOnce - this.#ports.activeCount() - this.countSlots(holder)
@@ -230,7 +219,7 @@ export class RangeLeases {
   }
 
   /** Separates the results that end a leased element from those that need an ordinary report. */
-  #sortResults(node: PeerId, { results, packed = [], atMs }: Sync): { results: ElementResult[]; unrecorded: UnitId[] } {
+  #sortResults(node: PeerId, { results, packed, atMs }: Sync): { results: ElementResult[]; unrecorded: UnitId[] } {
     const { retries } = this.#array.view.description
     const isRetried = (code: number): boolean =>
       code !== 0 && retries.exit > 0 && (retries.codes?.includes(code) ?? true)

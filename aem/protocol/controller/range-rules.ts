@@ -42,9 +42,9 @@ export class RangeRules {
     this.#permits.set(id, { untilMs: this.#context.runtime.nowMs + PERMIT_MS, revision: description.revision })
   }
 
-  /** Returns whether a session may get a range. It must know the array's latest update, and slots if they are needed. */
-  mayLease(view: JobView, node: PeerId, { slots, revision }: Pick<Sync, 'slots' | 'revision'>): boolean {
-    if (revision !== view.description.revision || (!slots && this.#needsSlots(view))) return false
+  /** Returns whether a session may get a range. It must know the array's latest update. */
+  mayLease(view: JobView, node: PeerId, { revision }: Pick<Sync, 'revision'>): boolean {
+    if (revision !== view.description.revision) return false
     const permit = this.#permits.get(node)
     const isPermitted =
       permit !== undefined && permit.revision === revision && this.#context.runtime.nowMs < permit.untilMs
@@ -52,19 +52,12 @@ export class RangeRules {
   }
 
   #isOpen(view: JobView): boolean {
-    const { readsRanges, readsRunners } = this.#ports
-    if (!this.#isEligible(view.description) || view.held || view.cancelling) return false
-    if (this.#needsSlots(view) && !readsRunners(view.controller)) return false
-    return readsRanges(view.controller)
+    return this.#isEligible(view.description) && !view.held && !view.cancelling
   }
 
   #isEligible(description: JobDescription): boolean {
     if (this.#checked?.description !== description) this.#checked = { description, isEligible: isEligible(description) }
     return !this.#isInterim && this.#checked.isEligible
-  }
-
-  #needsSlots({ description, owner }: JobView): boolean {
-    return description.array?.atOnce !== undefined || Boolean(this.#ports.quotas?.rules.computeAccounts(owner).length)
   }
 }
 

@@ -77,7 +77,7 @@ export class UnitRequests {
     const leaseMs = await job.renew({ index, unitId, node }, wantedLeaseMs(job.view, unit, runtime.wallMs))
     if (leaseMs === undefined) return 'unwanted'
     // This is for the next renewal, so that a slow write delays none.
-    if (raisedBound(job, runtime.wallMs) && this.#ports.readsExtendedLeases(job.view.controller))
+    if (raisedBound(job, runtime.wallMs))
       inBackground(this.#context, job.id, job.append(() => raisedBound(job, runtime.wallMs)).catch(unlessStopping))
     return leaseMs > (unit?.leaseMs ?? Infinity) ? { unitId, leaseMs } : 'renewed'
   }

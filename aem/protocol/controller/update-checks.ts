@@ -3,7 +3,6 @@ import { bytesText, countText, listText, spanText, utcText, type JobId } from '.
 import { allocatedBytes, CHANGE_NAMES, tasksPerNode, type JobChanges, type JobDescription } from '../jobspec/index.ts'
 import { isActive, isFinal, latestStartMs, runningUnits, type JobView } from '../model/index.ts'
 import { JobPolicy, subjectOf, requireWithinQueue } from '../policy/index.ts'
-import type { JobContext } from '../ports/index.ts'
 import { requireWithinQuota } from '../quota/index.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
 
@@ -67,21 +66,6 @@ export function requireTimeLeft(
   )
 }
 
-/** Throws if a replica of the job's log could not read an update. */
-export function requireReadableLog(
-  { id, controller }: JobView,
-  { nameOf }: JobContext,
-  ports: ControllerDependencies,
-): void {
-  const names = ports.replicasWithoutUpdates(controller).map(nameOf)
-  if (names.length === 0) return
-  throw new RoostError(
-    'JOB_FIELD_UNSUPPORTED',
-    `cannot update job ${id}: that needs a newer version of roost on the replicas of its log: ${names.toSorted().join(', ')}`,
-    { certain: true, hint: 'upgrade them, or cancel the job and submit it again' },
-  )
-}
-
 /** Checks a new description against policies, quotas and the grid's machines. `running` are the jobs that get its time limit. */
 export async function requireAllowed(
   view: JobView,
@@ -104,13 +88,7 @@ export async function requireAllowed(
   const misfit = await ports.misfitOf?.(description)
   // A job that already waits for the grid to change may go on waiting for the same thing.
   if (misfit === undefined || misfit === (await ports.misfitOf?.(view.description))) return
-  const { revision: _revision, ...asSubmitted } = description
-  if ((await ports.misfitOf?.(asSubmitted)) !== undefined) throw refusal(id, `it could never start: ${misfit}`)
-  throw refusal(
-    id,
-    'that needs a newer version of roost on the machines that can run it',
-    'upgrade them, or cancel the job and submit it again',
-  )
+  throw refusal(id, `it could never start: ${misfit}`)
 }
 
 /** Throws if a waiting job would outgrow its reservation. The nodes of a running job check for themselves. */

@@ -4,9 +4,6 @@ import type { JobDescription } from './description.ts'
 import { CORES_MAX, EXPRESSION_CHARS_MAX, PRIORITY_MAX, TIME_LIMIT_MS_MAX } from './limits.ts'
 import { tasksPerNode } from './runtime/index.ts'
 
-/** The job format that a job needs once it has been updated. */
-export const UPDATE_FORMAT = 5
-
 /** A worker's reason for refusing a time limit before it knows the outcome of the previous one. Clients look for it. */
 export const UNSETTLED_UPDATE = 'an earlier update is still being settled; try again in a few seconds'
 

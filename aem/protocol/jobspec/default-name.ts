@@ -28,7 +28,7 @@ function firstProgramOf(commands: Iterable<readonly string[]>): string {
   return ''
 }
 
-/** Returns whether the first word of a command contains `=`. Releases before 0.4 make that word the job's name. */
+/** Returns whether the first word of a command contains `=`. */
 export function startsWithAssignment(run: string | readonly string[]): boolean {
   return typeof run === 'string' ? /^\s*[^\s=]*=/.test(run) : (run[0]?.includes('=') ?? false)
 }

@@ -110,7 +110,7 @@ export {
 } from './staging/index.ts'
 export { gpuConditionIn, gpuConditionsFor, type GpuLimits } from './gpu-build.ts'
 export { gpuExpressions, gpuRequest, GPUS_MAX, gpusText, isSuitableGpu, type GpuRequest } from './gpus.ts'
-export { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, jobFormatOf, ROUNDS_FORMAT } from './job-format.ts'
+export { hasJobPlugin, JOB_PLUGIN_ATTRIBUTES } from './job-plugin.ts'
 export type { Notify } from './notify.ts'
 export { defaultRetries, RETRIES_COUNT_MAX, type RetryCounts } from './retry.ts'
 export { spanFault, spanOf, spanShape, timesText, type Span } from './span.ts'
@@ -154,7 +154,7 @@ export {
 } from './runtime/index.ts'
 export { OVERLAY_ROOT, overlayPathFault, overlayShape, type Overlay } from './runtime/index.ts'
 export { canContinue } from './continuation.ts'
-export { canResume, RESUME_FORMAT, RESUMED_UNITS_MAX, resumeOf } from './resume.ts'
+export { canResume, RESUMED_UNITS_MAX, resumeOf } from './resume.ts'
 export {
   amend,
   CHANGE_NAMES,
@@ -162,7 +162,6 @@ export {
   changedLimit,
   changesShape,
   UNSETTLED_UPDATE,
-  UPDATE_FORMAT,
   withTimeLimit,
   type Amendment,
   type JobChanges,

@@ -61,8 +61,6 @@ import { readQueue } from './queue.ts'
 
 /** One field of a parsed job description. */
 export interface JobField {
-  /** The oldest job format that has the field. Jobs that set it stay off older daemons; see job-format.ts. */
-  readonly format: number
   /** The keys that set it in a job file, as editors see them. `read` decides what is valid. */
   readonly file: Readonly<Record<string, ValueType>>
   /** Validates those keys and returns the value, or undefined to leave the field out. */
@@ -110,13 +108,12 @@ const parent = table({ job: jobId, node: text, cores: integer, trusted: literal(
 const places = { spread: text, pack: text, placesMin: integer, placesMax: integer }
 
 /**
- * Every field of a job, in the order in which they are read. The parser, the `JobDescription` type, the job formats,
- * docs/job.schema.json and the OpenAPI schemas all come from this table.
+ * Every field of a job, in the order in which they are read. The parser, the `JobDescription` type, docs/job.schema.json
+ * and the OpenAPI schemas all come from this table.
  */
 export const JOB_FIELDS = {
   /** Set if the job's only unit is an existing process. */
   attached: {
-    format: 1,
     file: {
       attach: doc(
         table({ pid: count(PROCESSES_MAX), begun: verbatim }, 'pid', 'begun'),
@@ -128,7 +125,6 @@ export const JOB_FIELDS = {
   },
   /** Set if this is a reservation of resources for later jobs. */
   reserve: {
-    format: 1,
     file: {
       reserve: doc(
         table(
@@ -148,7 +144,6 @@ export const JOB_FIELDS = {
   },
   /** A command for bash, or a program with its arguments. Empty for reservations and attached processes. */
   run: {
-    format: 1,
     file: {
       run: doc(either(verbatim, list(verbatim)), 'A command for bash, or a list of a program and its arguments.'),
     },
@@ -157,7 +152,6 @@ export const JOB_FIELDS = {
   },
   /** The display name. Default: the first program in `run`. */
   name: {
-    format: 1,
     file: {
       name: doc({ ...verbatim, charsMax: NAME_CHARS_MAX }, 'Display name. Default: the first program in `run`.'),
     },
@@ -167,21 +161,18 @@ export const JOB_FIELDS = {
   },
   /** An expression that nodes must satisfy. Default: `true`. */
   where: {
-    format: 1,
     file: { where: doc(verbatim, 'An expression that nodes must satisfy, such as Cores >= 8 && Memory >= 16GiB.') },
     read: (job) => job.expression('where', EXPRESSION_CHARS_MAX) ?? 'true',
     parsed: text,
   },
   /** An expression that scores nodes. Higher scores are preferred. */
   rank: {
-    format: 1,
     file: { rank: doc(verbatim, 'A numeric expression. Nodes with a higher value are preferred.') },
     read: (job) => job.expression('rank', EXPRESSION_CHARS_MAX),
     parsed: text,
   },
   /** The number of units, from 1 to `NODES_MAX`. They start together, each on its own node. */
   nodes: {
-    format: 1,
     file: {
       nodes: doc(count(NODES_MAX), 'Number of units, one per node. They start together or not at all. Default: 1.'),
     },
@@ -190,21 +181,18 @@ export const JOB_FIELDS = {
   },
   /** The cores allocated to each unit, at least 1. */
   cores: {
-    format: 1,
     file: { cores: doc(count(CORES_MAX), 'Cores allocated to each unit. Default: 1.') },
     read: (job) => job.count('cores', CORES_MAX) ?? readTasks(job)?.cores ?? 1,
     parsed: integer,
   },
   /** The memory allocated to each unit. Default: `limits.memoryBytes`. */
   memoryBytes: {
-    format: 1,
     file: { memory: size('Memory allocated to each unit') },
     read: (job) => job.quantity('memory', parseBytes, 'a size such as `8GiB`'),
     parsed: number,
   },
   /** The GPUs allocated to each unit. */
   gpus: {
-    format: 2,
     file: {
       gpus: doc(
         either(
@@ -227,14 +215,12 @@ export const JOB_FIELDS = {
   },
   /** If set, each unit gets a whole node. `cores` is then the least that the node must have. */
   exclusive: {
-    format: 2,
     file: { exclusive: doc(boolean, 'Give each unit a whole node.') },
     read: (job) => job.flag('exclusive'),
     parsed: boolean,
   },
   /** If set, units see only a read-only system and their sandbox, and have network access only with `network`. */
   isolate: {
-    format: 1,
     file: {
       isolate: doc(
         either(boolean, table({ network: boolean })),
@@ -246,21 +232,18 @@ export const JOB_FIELDS = {
   },
   /** The working directory, relative to the sandbox. */
   workdir: {
-    format: 1,
     file: { workdir: doc(verbatim, 'Working directory, relative to the sandbox.') },
     read: (job) => job.optionalPath('workdir', PATH_CHARS_MAX),
     parsed: text,
   },
   /** The `spread` or `pack` constraint, if any. */
   arrangement: {
-    format: 1,
     file: arrangement,
     read: readArrangement,
     parsed: table(places),
   },
   /** If set, the job runs once per index, with `nodes` units each time. */
   array: {
-    format: 1,
     file: {
       array: doc(
         either(text, list(either(text, number))),
@@ -272,35 +255,30 @@ export const JOB_FIELDS = {
   },
   /** If only some elements run: the array that they belong to. */
   wholeArray: {
-    format: 2,
     file: { only: doc(either(text, integer, list(either(text, number))), 'Run only these elements of the array.') },
     read: (job) => (job.take('only') === undefined ? undefined : arrayOf(job)),
     parsed: table({ indexes: text, atOnce: integer }, 'indexes'),
   },
   /** The dependencies that must be met before the job starts. */
   after: {
-    format: 1,
     file: { after: doc(either(condition, list(condition)), 'Names or ids of jobs that must finish first.') },
     read: readAfter,
     parsed: list(table({ job: jobId, on: choice(DEPENDENCY_TYPES), delayMs: number }, 'job', 'on')),
   },
   /** The limit on each wait for nodes. Default: none. */
   queueTimeoutMs: {
-    format: 1,
     file: { 'queue-timeout': duration('Maximum time to wait for nodes') },
     read: (job, { reserve }) => (reserve ? RESERVE_TRY_MS : readTime(job, 'queue-timeout')),
     parsed: number,
   },
   /** The interval between logged usage samples. Without it, usage is logged only when a unit ends. */
   sampleMs: {
-    format: 1,
     file: { sample: duration('Interval for logging resource use') },
     read: readSample,
     parsed: number,
   },
   /** Conditions on which the units send events. */
   alerts: {
-    format: 1,
     file: {
       alerts: doc(
         map(verbatim),
@@ -312,7 +290,6 @@ export const JOB_FIELDS = {
   },
   /** Where to send notifications about the job. */
   notify: {
-    format: 1,
     file: {
       notify: table({
         mail: doc(verbatim, 'Email address to notify.'),
@@ -324,7 +301,6 @@ export const JOB_FIELDS = {
     parsed: table({ mail: text, web: text, on: texts }, 'on'),
   },
   queue: {
-    format: 5,
     file: {
       queue: doc(
         either(verbatim, table({ name: verbatim, where: verbatim }, 'name')),
@@ -336,7 +312,6 @@ export const JOB_FIELDS = {
   },
   /** For a service or a reservation: who may use it besides its owner. The client resolves names to an `AccessList`. */
   allow: {
-    format: 5,
     file: {
       allow: doc(
         list(verbatim),
@@ -348,13 +323,11 @@ export const JOB_FIELDS = {
   },
   /** The id of the reservation to run in. A job file may use a prefix. */
   reservation: {
-    format: 1,
     file: { reservation: doc(verbatim, 'The id or name of a reservation to run in.') },
     read: (job) => job.text('reservation', NAME_CHARS_MAX),
     parsed: jobId,
   },
   stage: {
-    format: 1,
     file: {
       stage: table({
         here: doc(either(boolean, literal('copy')), 'Run in the submit directory, or in a copy of it.'),
@@ -410,7 +383,6 @@ export const JOB_FIELDS = {
   },
   /** The container image: a `docker://` name, a file listed in `stage`, or else the name of an image that nodes offer. */
   container: {
-    format: 1,
     file: {
       container: doc(verbatim, 'Container image: docker://NAME:TAG, a name that nodes offer, or a staged file.'),
     },
@@ -418,7 +390,6 @@ export const JOB_FIELDS = {
     parsed: text,
   },
   envFrom: {
-    format: 2,
     file: {
       'env-from': doc(
         either(text, table({ file: text, variables: texts, sha256: text }, 'file')),
@@ -430,35 +401,30 @@ export const JOB_FIELDS = {
   },
   /** The names of variables whose values travel outside the description. */
   secrets: {
-    format: 2,
     file: { secrets: doc(either(verbatim, texts), 'Names of environment variables to pass as secrets.') },
     read: readSecretNames,
     parsed: frozenList(text),
   },
   /** Each unit gets a ticket for the principal to which its machine's owner has mapped the job's owner. */
   kerberos: {
-    format: 6,
     file: { kerberos: doc(boolean, 'Give each unit a Kerberos ticket, on machines that have a principal for you.') },
     read: (job) => job.flag('kerberos'),
     parsed: literal(true),
   },
   /** The client may send the user's saved login for a private image. */
   withRegistryAuth: {
-    format: 7,
     file: { 'with-registry-auth': doc(boolean, 'Send your `docker login` to the nodes, if the image is private.') },
     read: (job) => job.flag('with-registry-auth'),
     parsed: literal(true),
   },
   /** The queue priority, from `-PRIORITY_MAX` to `PRIORITY_MAX`. Higher goes first. Default: 0. */
   priority: {
-    format: 1,
     file: { priority: doc(count(PRIORITY_MAX, -PRIORITY_MAX), 'Jobs with a higher priority start first. Default: 0.') },
     read: (job) => job.count('priority', PRIORITY_MAX, -PRIORITY_MAX),
     parsed: number,
   },
   /** Set if the program can resume from a saved sandbox. Otherwise each attempt starts with an empty one. */
   checkpoint: {
-    format: 1,
     file: {
       checkpoint: doc(
         either(
@@ -485,7 +451,6 @@ export const JOB_FIELDS = {
   },
   /** Whether each attempt starts with the files that the previous one wrote. Read it with `resumeOf`. */
   resume: {
-    format: 4,
     file: {
       resume: doc(
         either(boolean, table({ every: duration('Interval between copies of the changed files') })),
@@ -496,20 +461,17 @@ export const JOB_FIELDS = {
     parsed: either(boolean, table({ everyMs: number })),
   },
   env: {
-    format: 1,
     file: { env: doc(scalars, 'Environment variables.') },
     read: readEnv,
     parsed: map(text),
   },
   /** Tags for finding the job. They do not affect scheduling. */
   labels: {
-    format: 1,
     file: { labels: doc(scalars, 'Names and values for filtering with `roost ps --label`.') },
     read: readLabels,
     parsed: map(text),
   },
   limits: {
-    format: 1,
     file: {
       limits: table({
         time: duration('Maximum run time of each unit'),
@@ -523,7 +485,6 @@ export const JOB_FIELDS = {
   },
   /** How many times the job may be retried. */
   retries: {
-    format: 1,
     file: {
       retry: table({
         'node-loss': doc(
@@ -539,7 +500,6 @@ export const JOB_FIELDS = {
   },
   /** Reservations and attached processes always wait: they must survive the loss of their controller. */
   onNodeLoss: {
-    format: 1,
     file: {
       'on-node-loss': doc(
         choice(NODE_LOSS_CHOICES),
@@ -551,14 +511,12 @@ export const JOB_FIELDS = {
   },
   /** The volumes that units may read and write through their socket. */
   volumes: {
-    format: 3,
     file: { volumes: doc(texts, 'Volumes that the job may read and write through its socket.') },
     read: (job) => readOpenVolumes(job).volumes,
     parsed: frozenList(text),
   },
   /** The volumes that each unit sees as file systems. */
   mounts: {
-    format: 3,
     file: {
       mounts: doc(
         either(text, list(either(text, table({ from: text, at: text, 'read-only': boolean }, 'from')))),
@@ -571,7 +529,6 @@ export const JOB_FIELDS = {
     ),
   },
   overlay: {
-    format: 3,
     file: {
       overlay: doc(
         table({ directories: texts, files: texts, workdir: text, stdin: text, stdout: text, stderr: text }),
@@ -583,7 +540,6 @@ export const JOB_FIELDS = {
   },
   /** Set if each element works on one file, line or row. */
   each: {
-    format: 2,
     file: {
       each: doc(
         either(
@@ -615,7 +571,6 @@ export const JOB_FIELDS = {
   },
   /** Set if the submitting client provides input, a terminal or forwarded ports. */
   interactive: {
-    format: 2,
     file: {
       interactive: doc(
         table({ input: boolean, terminal: boolean, ports: texts }),
@@ -636,7 +591,6 @@ export const JOB_FIELDS = {
   },
   /** Set if the units are copies of a server, which run until the job is cancelled. */
   service: {
-    format: 5,
     file: {
       service: doc(
         either(
@@ -684,48 +638,41 @@ export const JOB_FIELDS = {
   },
   /** The earliest start, in Unix milliseconds. */
   beginMs: {
-    format: 2,
     file: { begin: doc(text, 'The earliest start, in local time or with a UTC offset.') },
     read: (job) => readInstant(job, 'begin'),
     parsed: number,
   },
   /** The job ends unstarted once its time limit no longer fits before this time. */
   deadlineMs: {
-    format: 2,
     file: { deadline: doc(text, 'Do not start the job unless its time limit ends by this time, written like begin.') },
     read: readDeadline,
     parsed: number,
   },
   /** One of the dependencies is enough, counting `singleton` as one. Default: all are required. */
   afterMode: {
-    format: 2,
     file: { 'after-mode': doc(choice(['all', 'any']), 'Whether all dependencies are required (default), or any one.') },
     read: (job, { after }) => readAfterMode(job, after),
     parsed: literal('any'),
   },
   /** How often the job has been updated since its submission; see changes.ts. No job file sets it. */
   revision: {
-    format: 5,
     file: {},
     read: (): number | undefined => undefined,
     parsed: integer,
   },
   /** The job is submitted on hold. */
   hold: {
-    format: 2,
     file: { hold: doc(boolean, 'Submit the job on hold.') },
     read: (job) => job.flag('hold'),
     parsed: literal(true),
   },
   /** The job waits for its owner's earlier jobs of the same name. */
   singleton: {
-    format: 2,
     file: { singleton: doc(boolean, 'Wait for your earlier jobs of the same name.') },
     read: (job) => job.flag('singleton'),
     parsed: literal(true),
   },
   modules: {
-    format: 2,
     file: {
       modules: doc(
         either(texts, table({ need: texts }), literal('ignore')),
@@ -737,13 +684,11 @@ export const JOB_FIELDS = {
   },
   /** The time between TERM and KILL. Default: `KILL_AFTER_MS`. */
   graceMs: {
-    format: 2,
     file: { grace: duration('Time between TERM and KILL when the job is stopped') },
     read: readGrace,
     parsed: number,
   },
   background: {
-    format: 7,
     file: {
       background: doc(choice(['fail', 'kill']), 'Whether processes that outlive the command fail it (default).'),
     },
@@ -751,7 +696,6 @@ export const JOB_FIELDS = {
     parsed: choice(['kill']),
   },
   signal: {
-    format: 2,
     file: {
       signal: doc(
         either(
@@ -769,7 +713,6 @@ export const JOB_FIELDS = {
     parsed: table({ name: text, beforeMs: number, to: choice(['script', 'tasks']) }, 'name', 'beforeMs', 'to'),
   },
   tasks: {
-    format: 2,
     file: {
       tasks: doc(
         either(
@@ -789,7 +732,6 @@ export const JOB_FIELDS = {
   },
   /** Set if the job may submit jobs. */
   children: {
-    format: 5,
     file: {
       children: doc(
         either(
@@ -810,7 +752,6 @@ export const JOB_FIELDS = {
   },
   /** Set if another job submitted this one. */
   parent: {
-    format: 5,
     file: { parent: doc(parent, 'The job that submitted this one. Set by roost.') },
     read: readParent,
     parsed: parent,

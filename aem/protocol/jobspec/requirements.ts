@@ -10,7 +10,6 @@ import {
 } from './runtime/index.ts'
 import { MOUNTS_ATTRIBUTE, sharedNeed, isFileServerUrl, volumesOf } from './staging/index.ts'
 import { gpuExpressions } from './gpus.ts'
-import { JOB_FORMAT_ATTRIBUTE, jobFormatOf } from './job-format.ts'
 
 /** Returns the job's requirements other than capacity: `where`, plus what its other fields imply. */
 export function requirementOf(
@@ -52,8 +51,6 @@ export interface Need {
 export function needsOf(description: RequirementFields): Need[] {
   const { isolate, container, stage, reserve, checkpoint } = description
   const needs: Need[] = []
-  const format = jobFormatOf(description)
-  if (format > 1) needs.push({ text: 'a newer version of roost', expression: `${JOB_FORMAT_ATTRIBUTE} >= ${format}` })
   if (isolate !== undefined) needs.push({ text: 'isolate', expression: `${ISOLATION_ATTRIBUTE} == true` })
   if (container !== undefined) {
     const isOfNode = !isRegistryImage(container) && !isStaged(container, stage)

@@ -3,8 +3,6 @@ import { malformedJob, type FieldReader } from './fields/index.ts'
 import type { Interactive } from './runtime/index.ts'
 import { isInPlace } from './staging/index.ts'
 
-/** The job format of the nodes that save, store and restore the files of resumable jobs. */
-export const RESUME_FORMAT = 4
 /** The most units of a resumable job. One log event lists a hash for each. */
 export const RESUMED_UNITS_MAX = 256
 
@@ -54,7 +52,7 @@ interface ResumeFields extends Partial<Record<'checkpoint' | 'reserve' | 'attach
 
 /**
  * Returns how a job's files are carried between its attempts, or undefined if they are not. It is the default for a batch
- * script, and for a job that a person works in. They get no `resume` field, so that older daemons can still run them.
+ * script, and for a job that a person works in. Their descriptions have no `resume` field.
  */
 export function resumeOf(job: ResumeFields): Resume | undefined {
   if (job.resume === false || !canResume(job)) return undefined

@@ -37,7 +37,7 @@ export class IdempotencyKeys {
     for (const [key, job] of this.#jobs) if (job.jobId === jobId) this.#jobs.delete(key)
   }
 
-  /** Returns a digest of the description and inputs, and any fingerprint. An older client may have sent none. */
+  /** Returns a digest of the description and inputs, and the fingerprint if the submission has one. */
   #digestsOf({ body }: CheckedStatement): string[] {
     const { fingerprint } = body as { readonly fingerprint?: string }
     const { description, inputs } = body as { readonly description: Plain; readonly inputs: { name: string }[] }

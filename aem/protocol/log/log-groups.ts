@@ -8,18 +8,7 @@ import {
   type PeerId,
 } from '../../../overlay/index.ts'
 import { submittedIdOf, type JobId } from '../base/index.ts'
-import { JOB_FORMAT, UPDATE_FORMAT, type JobDescription } from '../jobspec/index.ts'
-import {
-  delegatesOf,
-  EXTENDED_LEASES_FORMAT,
-  EXTENSIONS_FORMAT,
-  isFinal,
-  loggedFormatOf,
-  RANGES_FORMAT,
-  RUNNERS_FORMAT,
-  type JobEvent,
-  type JobView,
-} from '../model/index.ts'
+import { delegatesOf, isFinal, type JobEvent, type JobView } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
 import { LOG_GROUP_KIND, membersOf, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
 import { InputCopier, type InputReplicator } from './input-copier.ts'
@@ -33,7 +22,6 @@ import { moveLocalJobs, requireReplicable } from './move-local-jobs.ts'
 import { hasFullChain } from './orphaned-log.ts'
 import { OwnLogGroup } from './own-group.ts'
 import { copyToReplicas, withoutAbsentStandbys } from './replica-copies.ts'
-import { ReplicaFormats } from './replica-formats.ts'
 import { logReply, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
 import { stopJobsOfStaleLog } from './restored-jobs.ts'
 import { SubmissionRouter, type SubmissionRoute } from './submission-router.ts'
@@ -83,7 +71,6 @@ export class LogGroups extends LocalReplicas {
   readonly #ownGroup: OwnLogGroup
   readonly #inputCopier: InputCopier
   readonly #missedCopies: MissedCopies
-  readonly #formats: ReplicaFormats
   readonly #interim: InterimJobs
   readonly #router: SubmissionRouter
   readonly #use: LogUse
@@ -107,16 +94,12 @@ export class LogGroups extends LocalReplicas {
       copy: (origin, peer, jobIds) => this.#inputCopier.copy(this.logs.get(this.nameOf(origin)), [peer], jobIds),
     })
     this.#interim = new InterimJobs(dependencies.agent, dependencies.localJobs)
-    this.#formats = new ReplicaFormats(host.nodes, () => this.#ownViews().map(({ description }) => description))
     this.#ownGroup = new OwnLogGroup({
       host,
       copiesCount,
       name: this.#own,
       client: () => this.#client(this.#own),
       head: () => this.logs.get(this.#own)?.head,
-      isUnfit: (peer) =>
-        this.#formats.isUnfit(peer) ||
-        (this.#formats.isOutdated(peer, JOB_FORMAT) && this.#formats.isOutdated(peer, this.#ownFormat)),
       hasInterimJobs: () => dependencies.agent.interim !== undefined,
       hasUnfinishedJobs: () => (this.logs.get(this.#own)?.unfinished.size ?? 0) > 0,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
@@ -124,7 +107,6 @@ export class LogGroups extends LocalReplicas {
       copyInputsLater: (standbys) =>
         this.copyLater(host.self, standbys, [...(this.logs.get(this.#own)?.unfinished ?? [])]),
       offerCheckpoints: (peer) => {
-        if (!this.#formats.reads(peer, EXTENSIONS_FORMAT)) return
         const copying = this.#inputCopier.copyCheckpoints(this.logs.get(this.#own), [peer])
         copying.catch((thrown: unknown) => this.#logError(this.#own, thrown))
       },
@@ -253,7 +235,6 @@ export class LogGroups extends LocalReplicas {
       ownName: this.#own,
       ownGroup: this.#ownGroup,
       logs: this.logs,
-      formats: this.#formats,
       interim: this.#interim,
       inputCopier: this.#inputCopier,
       missedCopies: this.#missedCopies,
@@ -293,69 +274,12 @@ export class LogGroups extends LocalReplicas {
       : agent.views().some(({ controller }) => controller === host.self)
   }
 
-  /** Throws unless every replica of this node's log can read this job. Call it before `ownLeader`. */
-  admit(description: JobDescription): void {
+  /** Throws `CONFLICT` if this node accepts no jobs. Call it before `ownLeader`. */
+  requireAccepting(): void {
     if (this.#ownGroup.isRetiring)
       throw new RoostError('CONFLICT', 'this machine is being removed from the grid, and accepts no jobs', {
         hint: 'submit the job on another machine',
       })
-    this.#formats.admit(description, this.#ownGroup.members())
-  }
-
-  /** Returns whether every replica of an origin's log can read range leases. Until it has a group, any node may become one. */
-  readsRanges(origin: PeerId): boolean {
-    return this.#formatOf(origin) >= RANGES_FORMAT || this.#allRead(origin, RANGES_FORMAT)
-  }
-
-  /** Returns whether every replica of an origin's log knows packed usage records and slots. */
-  readsRunners(origin: PeerId): boolean {
-    return this.#allRead(origin, RUNNERS_FORMAT)
-  }
-
-  #allRead(origin: PeerId, format: number): boolean {
-    const group = this.groupOf(origin)
-    if (group) return membersOf(group).every((peer) => this.#formats.reads(peer, format))
-    return this.isReadEverywhere(format)
-  }
-
-  /** Returns whether no known node, up or not, is too old for a job format. */
-  isReadEverywhere(format: number): boolean {
-    return this.#formats.isReadEverywhere(format)
-  }
-
-  /** Returns whether no replica of a log is known to drop lease terms. One that does only gives up on units sooner. */
-  readsLeaseTerms(origin: PeerId): boolean {
-    const group = this.groupOf(origin)
-    return !group || !membersOf(group).some((peer) => this.#formats.isOutdated(peer, 4))
-  }
-
-  /** Returns whether a log's leases may be extended. A controller that did not know would give a unit up too soon. */
-  readsExtendedLeases(origin: PeerId): boolean {
-    return this.#allRead(origin, EXTENDED_LEASES_FORMAT) && this.isReadEverywhere(EXTENDED_LEASES_FORMAT)
-  }
-
-  /** Returns the replicas of an origin's log that are not known to read updates. */
-  replicasWithoutUpdates(origin: PeerId): readonly PeerId[] {
-    const group = this.groupOf(origin)
-    if (!group || this.#formatOf(origin) >= UPDATE_FORMAT) return []
-    return membersOf(group).filter((peer) => !this.#formats.reads(peer, UPDATE_FORMAT))
-  }
-
-  #formatOf(origin: PeerId): number {
-    return this.logs.get(this.nameOf(origin))?.format ?? 1
-  }
-
-  /** The format of the events in this node's log, including those that have yet to move into it. */
-  get #ownFormat(): number {
-    const { agent, host } = this.#dependencies
-    const own = agent.views().filter(({ controller }) => controller === host.self)
-    return own.reduce((format, view) => Math.max(format, loggedFormatOf(view)), this.#formatOf(host.self))
-  }
-
-  #ownViews(): readonly JobView[] {
-    const { agent, host } = this.#dependencies
-    const replicated = (this.logs.get(this.#own)?.jobs() ?? []).flatMap((id) => this.view(id) ?? [])
-    return [...replicated, ...agent.views().filter(({ controller }) => controller === host.self)]
   }
 
   /** Returns the status of every job log that has a replica on this node. Works without a quorum. */
@@ -445,11 +369,9 @@ export class LogGroups extends LocalReplicas {
       .map((group) => {
         const { name, role } = group
         const [jobLog, isDelegated] = [this.logs.get(name), this.#mayLead(name, this.#dependencies.host.self)]
-        const isOrphan = groups.recovery?.retiring.has(jobLog?.head?.mandate.home ?? '') === true
-        const adopts =
-          !isDelegated &&
-          isOrphan &&
-          !membersOf(group).some((peer) => peer === jobLog?.head?.mandate.home || this.#formats.isOutdated(peer))
+        const origin = jobLog?.head?.mandate.home ?? ''
+        const isOrphan = groups.recovery?.retiring.has(origin) === true
+        const adopts = !isDelegated && isOrphan && !membersOf(group).includes(origin)
         return {
           name,
           isLeader: role === 'leader',

@@ -8,7 +8,6 @@ import type { LocalJobStore } from './local-store.ts'
 import type { MissedCopies } from './missed-copies.ts'
 import { OrphanedLog } from './orphaned-log.ts'
 import type { OwnLogGroup } from './own-group.ts'
-import type { ReplicaFormats } from './replica-formats.ts'
 import type { ReplicatedJobLog } from './replicated-log.ts'
 
 /** The interval of group maintenance. `LEADER_CHECK_MS` is the interval of the check for a premature leader change. */
@@ -22,7 +21,6 @@ interface LogMaintenanceDependencies {
   readonly ownName: string
   readonly ownGroup: OwnLogGroup
   readonly logs: Map<string, ReplicatedJobLog>
-  readonly formats: ReplicaFormats
   readonly interim: InterimJobs
   readonly inputs: InputReplicator
   readonly inputCopier: InputCopier

@@ -18,10 +18,7 @@ interface MoveDependencies {
   readonly archive: (jobId: JobId, log: readonly JobEvent[]) => Promise<void>
 }
 
-/**
- * Throws if an unfinished job is too large to replicate. It may come from an older version, or from before
- * replication was enabled.
- */
+/** Throws if an unfinished job is too large to replicate, as one from before replication was enabled can be. */
 export async function requireReplicable(localJobs: LocalJobStore, unfinished: readonly JobView[]): Promise<void> {
   for (const { id } of unfinished) {
     const [first] = await localJobs.read(id, 1)

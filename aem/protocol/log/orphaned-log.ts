@@ -9,10 +9,10 @@ import {
   type PlacementOptions,
   type ReplicaChange,
 } from '../../../overlay/index.ts'
+import { hasJobPlugin } from '../jobspec/index.ts'
 import {
   delegatesOf,
   extendDelegation,
-  EXTENSIONS_FORMAT,
   isFinal,
   isUnitOver,
   mayExtend,
@@ -25,7 +25,6 @@ import { LOG_GROUP_KIND, membersOf, type ControllerHost, type LogGroupClient, ty
 import { InputCopier, type InputReplicator } from './input-copier.ts'
 import { rankByAge } from './own-group.ts'
 import { PendingCopies } from './pending-copies.ts'
-import type { ReplicaFormats } from './replica-formats.ts'
 import type { LogHead, ReplicatedJobLog } from './replicated-log.ts'
 
 const CHANGE_MS = 10_000
@@ -37,7 +36,6 @@ const FAILING_COPY_MS_MAX = 10 * 60_000
 export interface OrphanedLogDependencies {
   readonly host: LogHost
   readonly agent: Pick<ControllerHost, 'views'>
-  readonly formats: ReplicaFormats
   readonly inputs: InputReplicator
 }
 
@@ -97,20 +95,11 @@ export class OrphanedLog {
     return membersOf(this.#group).some((peer) => this.#placement.isRetiring(peer))
   }
 
-  /** Whether the origin cannot maintain the group, and this node can do so with extensions that every node accepts. */
+  /** Whether the origin cannot maintain the group, and this node may extend the delegation. */
   get #standsIn(): boolean {
-    const { host, formats } = this.#dependencies
-    const { mandate: delegation } = this.#head
+    const { self } = this.#dependencies.host
     const group = this.#group
-    const isReadBy = (peer: PeerId): boolean =>
-      formats.reads(peer, EXTENSIONS_FORMAT) || (this.#placement.isRetiring(peer) && !this.#isUp(peer))
-    return (
-      group?.role === 'leader' &&
-      this.#isOriginAway(group) &&
-      mayExtend(delegation, host.self) &&
-      (this.jobLog.format >= EXTENSIONS_FORMAT || membersOf(group).every(isReadBy)) &&
-      formats.isReadEverywhere(EXTENSIONS_FORMAT)
-    )
+    return group?.role === 'leader' && this.#isOriginAway(group) && mayExtend(this.#head.mandate, self)
   }
 
   #isOriginAway(group: GroupState): boolean {
@@ -156,7 +145,7 @@ export class OrphanedLog {
   }
 
   #options(): PlacementOptions {
-    const { agent, formats } = this.#dependencies
+    const { agent, host } = this.#dependencies
     const { home: origin, holders: named } = this.#head.mandate
     const unfinished = agent.views().filter(({ id }) => this.jobLog.unfinished.has(id))
     const workers = new Set(unfinished.flatMap(workersOf))
@@ -168,7 +157,8 @@ export class OrphanedLog {
       isUrgent: this.jobLog.unfinished.size > 0,
       isPreferred: (peer) => workers.has(peer),
       rank: rankByAge,
-      confirm: async (candidates) => candidates.filter((peer) => mayGrow && formats.reads(peer, EXTENSIONS_FORMAT)),
+      confirm: async (candidates) =>
+        candidates.filter((peer) => mayGrow && hasJobPlugin(host.nodes.get(peer)?.attributes)),
     }
   }
 
@@ -206,8 +196,7 @@ export class OrphanedLog {
     if (!group || !retiring?.size || (members.includes(origin) && this.#isUp(origin))) return undefined
     const stayingCount = members.filter((peer) => !retiring.has(peer)).length
     if (stayingCount === members.length && stayingCount >= REPLICAS_COUNT) return undefined
-    const mayGrow = (): boolean =>
-      retiring.has(origin) && !members.some((peer) => this.#isOutdated(peer)) && unfinishedCountOf(this.jobLog) === 0
+    const mayGrow = (): boolean => retiring.has(origin) && unfinishedCountOf(this.jobLog) === 0
     return this.#placement.plan(group, {
       count: Math.max(REPLICAS_COUNT, stayingCount),
       replaceMs: Infinity,
@@ -223,11 +212,7 @@ export class OrphanedLog {
 
   #isSpare(peer: PeerId): boolean {
     const mayHost = this.#dependencies.host.groups.recovery?.mayHost(LOG_GROUP_KIND, this.#name, peer) === true
-    return mayHost && !membersOf(this.#group).includes(peer) && this.#isUp(peer) && !this.#isOutdated(peer)
-  }
-
-  #isOutdated(peer: PeerId): boolean {
-    return this.#dependencies.formats.isOutdated(peer, Math.max(2, this.jobLog.format))
+    return mayHost && !membersOf(this.#group).includes(peer) && this.#isUp(peer)
   }
 
   #isUp(peer: PeerId): boolean {

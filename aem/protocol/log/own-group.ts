@@ -40,8 +40,6 @@ export interface OwnLogGroupDependencies {
   readonly copiesCount: number
   /** Returns the head of the local replica, once the log exists. */
   readonly head: () => LogHead | undefined
-  /** Returns whether a node cannot read the log's jobs, and so must not be a member. */
-  readonly isUnfit: (peer: PeerId) => boolean
   /** Returns whether jobs are waiting to move into the log, which the delegation must not change under. */
   readonly hasInterimJobs?: () => boolean
   readonly hasUnfinishedJobs?: () => boolean
@@ -88,12 +86,11 @@ export class OwnLogGroup {
   }
 
   get #options(): PlacementOptions & { readonly count: number } {
-    const { host, copiesCount, isUnfit } = this.#dependencies
+    const { copiesCount } = this.#dependencies
     return {
       count: this.isRetiring ? REPLICAS_COUNT : oddUpTo(Math.min(copiesCount, REPLICAS_COUNT_MAX)),
       shrinkMs: SHRINK_MS,
       isUrgent: this.#dependencies.hasUnfinishedJobs?.() ?? false,
-      isUnfit: (peer) => peer !== host.self && isUnfit(peer),
       rank: rankByAge,
       // The group has a replica too many after this node's absence. Trimming it should not interrupt the controller.
       ...(this.#isExtended && { isPreferred: (peer) => peer === this.group?.leader }),

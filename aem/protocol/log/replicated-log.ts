@@ -13,8 +13,6 @@ import { APPEND_BYTES_MAX, jobId, plainBytes, type JobId } from '../base/index.t
 import {
   delegatesOf,
   delegationShape,
-  eventFormatOf,
-  EXTENSIONS_FORMAT,
   extensionsShape,
   signatureShape,
   parseJobEvent,
@@ -37,7 +35,6 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   #lengths: Map<JobId, number> | undefined = new Map()
   /** For each compacted log, the number of the event that follows the submission. Rebuilt with `#lengths`. */
   readonly #keptFrom = new Map<JobId, number>()
-  #format = 1
   readonly #unfinished = new Set<JobId>()
   /** The jobs that are hidden from readers. Commands apply to them as to any other, so that all replicas agree. */
   readonly #forged = new Set<JobId>()
@@ -49,12 +46,6 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   /** The delegation, leader and epoch. Undefined until the log is created. */
   get head(): LogHead | undefined {
     return this.#rows.get(HEAD) as unknown as LogHead | undefined
-  }
-
-  /** The job format that a replica must read to apply what this one has seen, apart from the jobs' descriptions. */
-  get format(): number {
-    this.#lengthsNow()
-    return Math.max(this.#format, this.head?.wasExtended ? EXTENSIONS_FORMAT : 1)
   }
 
   /** The jobs whose logs have no end yet. */
@@ -249,9 +240,8 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
     this.#rows.set(keyOf(id, eventRow.event.number), eventRow as unknown as DefinedValue)
   }
 
-  /** Notes formats and forgeries. A job must start with a submission, and a second one would replace its owner. */
+  /** Notes unfinished jobs and forgeries. A job must start with a submission, and a second one would replace its owner. */
   #inspect(id: JobId, event: JobEvent, isFirst: boolean): void {
-    this.#format = Math.max(this.#format, eventFormatOf(event))
     if (isFirst) this.#unfinished.add(id)
     if (event.type === 'ended') this.#unfinished.delete(id)
     const { isGenuine } = this.#listeners
@@ -322,7 +312,7 @@ export interface LogHead {
   /** The Raft index at which the leader claimed the log, or 0 before the first claim. */
   readonly epoch: number
   readonly holder?: PeerId | undefined
-  /** Stays set after the origin has signed again, because the requests of child jobs may still contain extensions. */
+  /** Whether the delegation was ever extended. Nothing reads it, but it is part of the replicated state. */
   readonly wasExtended?: boolean | undefined
 }
 
@@ -350,7 +340,7 @@ const row = ((value: unknown, path: string) =>
 const logCommand = shape.union({
   /** An extended delegation is replaced only if `replaces` is the signature of its last link. */
   found: shape.record({ mandate: delegationShape, replaces: shape.optional(signatureShape) }),
-  /** Sets the extensions of the delegation that the origin has signed with `signature`. Since job format 6. */
+  /** Sets the extensions of the delegation that the origin has signed with `signature`. */
   extend: shape.record({ epoch, signature: signatureShape, extensions: extensionsShape }),
   /** Makes the sender the only writer, under a new epoch. It `adopts` the log of a retired origin without a delegation. */
   lead: shape.record({ adopts: shape.optional(shape.boolean) }),

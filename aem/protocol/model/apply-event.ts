@@ -12,7 +12,6 @@ import {
   type ArrayProgress,
 } from './array-progress.ts'
 import { arrived, checkpointed, withoutPending } from './checkpoint-events.ts'
-import { eventFormatOf, EXTENDED_LEASES_FORMAT } from './event-format.ts'
 import type { JobEvent, JobState, RetryCause, Silence } from './events.ts'
 import { releaseHeldUnits } from './held-units.ts'
 import { describeExit } from './exit-text.ts'
@@ -207,7 +206,6 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
         state,
         reason: view.cancelling ? view.reason : reasonOfArray(array, view.held),
         ...(hasUpdate(event) && { hasUpdatedElements: true }),
-        ...(eventFormatOf(event) >= EXTENDED_LEASES_FORMAT && { hasExtendedLeases: true }),
         ...(state === 'running' && { startedAtMs: view.startedAtMs ?? event.atMs }),
       }
     }

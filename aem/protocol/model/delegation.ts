@@ -5,7 +5,7 @@ import { shape, type Crypto, type PeerId, type Plain } from '../../../overlay/in
  * signs for these nodes. A worker needs no other proof before it starts or stops a unit.
  *
  * While the origin is away, a listed node can sign a new list, and so can a node on that list. These extensions form a
- * chain, whose last link names the current replicas. Daemons before job format 6 ignore the chain.
+ * chain, whose last link names the current replicas.
  *
  * The wire and disk formats call a delegation `mandate`, the origin `home`, and the listed replicas `holders`.
  */
@@ -29,8 +29,6 @@ export type Extension = {
 export const REPLICAS_COUNT_MAX = 7
 /** The longest chain. It bounds the cost of a check, and keeps a permit small enough for a volume's catalog. */
 export const EXTENSIONS_COUNT_MAX = 16
-/** The job format of the nodes that read extensions. */
-export const EXTENSIONS_FORMAT = 6
 
 const CONTEXT = 'roost/aem/mandate/1'
 const EXTENSION_CONTEXT = 'roost/aem/mandate-extension/1'

@@ -74,7 +74,7 @@ export type JobEventPayload =
       readonly attempt: number
       readonly leaseMs?: number
       readonly unleased?: readonly number[]
-      /** Format 4: what the workers have promised. */
+      /** What the workers have promised. */
       readonly terms?: LeaseTerms
     }
   | { readonly type: 'unit-started'; readonly unit: number; readonly node: PeerId; readonly attempt: number }
@@ -125,7 +125,7 @@ export type JobEventPayload =
     }
   /**
    * Every sandbox is stored on a majority of `keepers`. With a sequel, this ends the attempt like `retrying`. A copy of a
-   * resumable job's files has `snapshots` and follows no `checkpointing`, so daemons before job format 4 ignore it.
+   * resumable job's files has `snapshots` and follows no `checkpointing`.
    */
   | {
       readonly type: 'checkpointed'
@@ -152,7 +152,7 @@ export type JobEventPayload =
   | {
       readonly type: 'resized'
       readonly missing: number
-      /** Format 5: why these copies of a service are replaced. */
+      /** Why these copies of a service are replaced. */
       readonly reason?: string
       readonly units: readonly number[]
       readonly wish: JobId
@@ -161,9 +161,9 @@ export type JobEventPayload =
     }
   /** Nodes are asked to confirm additional units, which get the next indexes. A service's copy gets `slot` instead. */
   | { readonly type: 'joining'; readonly attempt: number; readonly nodes: readonly PeerId[]; readonly slot?: number }
-  /** Format 5: this copy of a standby service may start its command. Clients get a `sent` event instead. */
+  /** This copy of a standby service may start its command. Clients get a `sent` event instead. */
   | { readonly type: 'activated'; readonly slot: number }
-  /** Format 5: the state of a service. Stores delete the events between the submission and `keptFrom`. */
+  /** The state of a service. Stores delete the events between the submission and `keptFrom`. */
   | { readonly type: 'compacted'; readonly keptFrom: number; readonly snapshot: ServiceSnapshot }
   /** The listed joining units were confirmed and will start; the others are dropped. Leases work as in `placed`. */
   | {
@@ -184,7 +184,7 @@ export type JobEventPayload =
       readonly statement?: NonNullable<Plain>
     }
   /**
-   * Additional units cannot be placed yet. All joining units are dropped. With `silent` (format 4), the job instead waits
+   * Additional units cannot be placed yet. All joining units are dropped. With `silent`, the job instead waits
    * for a unit whose node has not answered since `sinceMs`, and whose lease ends by `frozenAtMs`, both in Unix time.
    */
   | {
@@ -193,12 +193,12 @@ export type JobEventPayload =
       readonly silent?: Silence
     }
   /**
-   * Format 6: from now on, no lease of these units has more than `leaseMs` left. A new controller waits that long before
+   * From now on, no lease of these units has more than `leaseMs` left. A new controller waits that long before
    * it gives one up. Clients get a `delayed` event instead.
    */
   | { readonly type: 'leased'; readonly units: readonly number[]; readonly leaseMs: number }
   /**
-   * Format 5: the owner amended the job. `changes` includes all earlier ones, and `wish` is the request id. An element's
+   * The owner amended the job. `changes` includes all earlier ones, and `wish` is the request id. An element's
    * copy of its array's update has no `statement`. Clients get a `sent` event instead (`public-event.ts`).
    */
   | {

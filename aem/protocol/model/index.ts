@@ -27,7 +27,6 @@ export {
   delegationShape,
   extendDelegation,
   EXTENSIONS_COUNT_MAX,
-  EXTENSIONS_FORMAT,
   extensionsShape,
   mayExtend,
   namesExactly,
@@ -122,14 +121,7 @@ export {
   type PeerList,
   type UnitOrder,
 } from './unit-order.ts'
-export {
-  isAuthenticRecord,
-  KEPT_COUNT_MAX,
-  recordOf,
-  usageRecord,
-  signRecord,
-  type UsageRecord,
-} from './usage-record.ts'
+export { isAuthenticRecord, KEPT_COUNT_MAX, recordOf, usageRecord, type UsageRecord } from './usage-record.ts'
 export { VerifiedSubmission } from './verified-submission.ts'
 export {
   awaitsEligibility,
@@ -144,19 +136,16 @@ export {
 } from './eligibility.ts'
 export { allocationEndOf, isHeldForCommand } from './held-units.ts'
 export { eventText, type EventFormat } from './event-text.ts'
-export { eventFormatOf, EXTENDED_LEASES_FORMAT, loggedFormatOf } from './event-format.ts'
 export { elementEventsIn, placedInRange, publicEvent } from './public-event.ts'
 export {
   isRangeEvent,
   PACKED_COUNT_MAX,
   packResults,
   RANGE_COUNT_MAX,
-  RANGES_FORMAT,
   rangeWith,
   SESSION_RANGES_MAX,
   SYNCED_COUNT_MAX,
   exitCodesIn,
-  RUNNERS_FORMAT,
   type ElementResult,
   type LeasedRange,
 } from './ranges.ts'

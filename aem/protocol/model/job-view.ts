@@ -194,7 +194,7 @@ export interface Resizing {
 /** The part of a reservation's state that is needed to place jobs in it. */
 export interface ReservationView extends Pick<JobView, 'owner' | 'state' | 'reserved'> {
   readonly allow?: AccessList | undefined
-  /** What it has on each node. Absent for whole nodes, and from older controllers. */
+  /** What it has on each node. Absent for whole nodes. */
   readonly reservedSize?: ReservedSize | undefined
   readonly units: readonly Pick<UnitView, 'state' | 'node' | 'isGivenBack'>[]
 }

@@ -2,8 +2,8 @@ import { shape, type ShapeOf } from '../../../overlay/index.ts'
 import { jobId } from '../base/index.ts'
 
 /**
- * Where a child comes from. `description.parent.job` names the job that holds the owner's grant, so older daemons treat
- * all descendants as its children, under its limits. The lineage is outside the description, where they ignore it.
+ * Where a child comes from. `description.parent.job` names the job that holds the owner's grant, whose limits apply to
+ * all descendants. The lineage is outside the description.
  */
 const lineageShape = shape.record({
   /** The job that submitted it: the one with the grant, or another of its descendants. */
@@ -19,7 +19,7 @@ const lineageShape = shape.record({
 })
 export type Lineage = ShapeOf<typeof lineageShape>
 
-/** Returns the lineage in a child's submission. Older daemons wrote none. */
+/** Returns the lineage in a child's submission. Those that were signed before 0.4 may have none. */
 export function lineageOf(body: unknown): Lineage | undefined {
   const { description, lineage } = body as { readonly description?: { parent?: unknown }; readonly lineage?: unknown }
   return description?.parent && lineage !== undefined ? lineageShape(lineage, 'lineage') : undefined

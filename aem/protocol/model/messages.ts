@@ -35,7 +35,7 @@ import { copyHealth, copyPermit } from './copy-permit.ts'
  * A new controller announces itself with `govern`. Any request may be duplicated or delayed, so each names the exact
  * unit and attempt.
  *
- * The wire format keeps some older terms: `home` is the origin, `mandate` a delegation, `holders` the job log replicas,
+ * The wire format has terms of its own: `home` is the origin, `mandate` a delegation, `holders` the job log replicas,
  * `keepers` the checkpoint replicas, `room` the resources to hold, and `wish` a request id.
  */
 export type JobRequest = ReturnType<typeof request>
@@ -91,7 +91,7 @@ export const queuePlace = shape.record({
   startInMs: shape.optional(shape.integer()),
   roomInMs: shape.optional(shape.integer()),
   isGuess: shape.boolean,
-  /** Format 5: when resources will be free if the jobs ahead spread over their queues. Absent if that is a guess. */
+  /** When resources will be free if the jobs ahead spread over their queues. Absent if that is a guess. */
   likelyInMs: shape.optional(shape.integer()),
 })
 export type QueuePlace = ReturnType<typeof queuePlace>
@@ -140,21 +140,18 @@ const request = shape.union({
     forMs: shape.integer(1, WAIT_MS_MAX),
     /** The time until the gang's other nodes are expected to be ready. */
     notBeforeInMs: shape.optional(shape.integer(0, WAIT_MS_MAX)),
-    /** Asks for offers without a backfill reservation or an estimate. The first release ignores this. */
+    /** Asks for offers without a backfill reservation or an estimate. */
     isStandby: shape.optional(shape.boolean),
-    /** Format 5: a later revision of the job replaces the entry's terms, and keeps its age. */
+    /** A later revision of the job replaces the entry's terms, and keeps its age. */
     revision: shape.optional(shape.integer(1)),
-    /** Format 5: the chance that the job starts on this node, of all where it waits. It affects only forecasts. */
-    chancePercent: shape.optional(shape.integer(1, 100)),
+    /** The chance that the job starts on this node, of all where it waits. It affects only forecasts. */
+    chancePercent: shape.integer(1, 100),
   }),
-  /**
-   * Removes a job from the queue. Replies `noted`, or `left` if it has removed `others` too. Releases before 0.4 ignore
-   * those.
-   */
+  /** Removes a job, and any `others`, from the queue. Replies `noted`. */
   leave: shape.record({ jobId: placedJobId, others: shape.optional(shape.list(placedJobId, LEAVING_COUNT_MAX)) }),
   /**
    * Tells a controller that its queued job can start. Replies `noted`, or `given-up` if the job no longer waits there.
-   * `isInTurn` marks a gang that is not merely backfilling an earlier gang's resources. The first release omits it.
+   * `isInTurn` marks a gang that is not merely backfilling an earlier gang's resources.
    * `isWithdrawn` takes an offer back, and is sent only if the `wait` had `isStandby`, whether true or false.
    */
   offer: shape.record({
@@ -189,19 +186,19 @@ const request = shape.union({
   regroup: shape.record({ unitId, asOf: eventNumber, ...peerListFields }),
   /** Suspends or resumes a unit. Replies `noted` when done or if it has ended, or `refused` while it is starting. */
   suspend: shape.record({ unitId, isOn: shape.boolean }),
-  /** Format 5: accepts the time limit in a signed update tentatively. Replies `noted` once that is on disk, or `refused`. */
+  /** Accepts the time limit in a signed update tentatively. Replies `noted` once that is on disk, or `refused`. */
   'prepare-limit': shape.record({ unitId, update: statement }),
-  /** Format 5: says that a tentative time limit is decided. Replies `noted` once the outcome is applied, or `refused`. */
+  /** Says that a tentative time limit is decided. Replies `noted` once the outcome is applied, or `refused`. */
   'settle-limit': shape.record({ unitId }),
-  /** Format 5: asks the controller for a unit's time limit. Replies `limit`, `given-up`, or `refused` during an update. */
+  /** Asks the controller for a unit's time limit. Replies `limit`, `given-up`, or `refused` during an update. */
   'unit-limit': shape.record({ unitId, home: shape.peerId }),
   /** Signals a unit, once per request id. Replies `noted` after delivery, or `refused` if it is not running. */
   signal: shape.record({ unitId, signal: signalName, wish: jobId }),
   /**
    * Saves a running or exited unit's sandbox to `keepers`, for the future unit with index `place`. Replies `saving`
-   * until a majority has it, then `saved`, or `refused` on failure. With `changes`, which needs job format 4, only the
-   * files that the unit wrote are saved, during its attempt (`periodic`) or after it (`final`). With `step`, which
-   * needs format 5, `saved` means that this step of a gang's checkpoint is done, and `abort` gives the checkpoint up.
+   * until a majority has it, then `saved`, or `refused` on failure. With `changes`, only the files that the unit wrote
+   * are saved, during its attempt (`periodic`) or after it (`final`). With `step`, `saved` means that this step of a
+   * gang's checkpoint is done, and `abort` gives the checkpoint up.
    */
   save: shape.record({
     unitId,
@@ -217,11 +214,11 @@ const request = shape.union({
   'unit-events': shape.record({ unitId, from: eventNumber }),
   /**
    * Reports unit events, and a finished unit's usage record, to the controller. Replies `noted` once both are stored,
-   * or `given-up` if the unit must stop. `home` defaults to the receiver.
+   * or `given-up` if the unit must stop.
    */
   'unit-report': shape.record({
     unitId,
-    home: shape.optional(shape.peerId),
+    home: shape.peerId,
     events: unitEvents,
     record: shape.optional(usageRecord),
   }),
@@ -241,7 +238,7 @@ const request = shape.union({
     home: shape.peerId,
     reason,
     isRequeue: shape.optional(shape.boolean),
-    /** Set if the unit may wait out a pause instead: the expected wait, and its run time. Older controllers ignore it. */
+    /** Set if the unit may wait out a pause instead: the expected wait, and its run time. */
     pause: shape.optional(
       shape.record({ waitMs: shape.integer(), workMs: shape.integer(), isStarved: shape.optional(shape.boolean) }),
     ),
@@ -257,16 +254,16 @@ const request = shape.union({
     ...ofSession,
     atMs: wallMs,
     results: shape.list(shape.record({ record: usageRecord, empty: unitEndFields.empty }), SYNCED_COUNT_MAX),
-    /** Further results, in packed usage records. They count only if the reply has `readsPacked`. */
-    packed: shape.optional(shape.list(usageRecord, SYNCED_COUNT_MAX)),
+    /** Further results, in packed usage records. */
+    packed: shape.list(usageRecord, SYNCED_COUNT_MAX),
     pendingCount: shape.integer(),
     wantedCount: shape.integer(0, RANGE_COUNT_MAX),
     isLast: shape.boolean,
     frozenMsMax: leaseTermsFields.frozenMsMax,
     /** The revision with which the session runs an updated array. */
     revision: shape.optional(shape.integer(1)),
-    /** How many elements the session may be running at once, and would like to. Sent from job format 5 on. */
-    slots: shape.optional(shape.record({ heldCount: shape.integer(), wantedCount: shape.integer() })),
+    /** How many elements the session may be running at once, and would like to. */
+    slots: shape.record({ heldCount: shape.integer(), wantedCount: shape.integer() }),
   }),
   /** Forbids a worker to start these elements of a range from now on. Replies `recalled`. */
   'range-recall': shape.record({ ...ofSession, range: eventNumber, indexes: rangeIndexes }),
@@ -287,15 +284,13 @@ const reply = shape.union({
   held: shape.record({}),
   /** `isNew` means that the job was not queued before. `place` is absent until it has been estimated. */
   waiting: shape.record({ isNew: shape.boolean, place: shape.optional(queuePlace) }),
-  /** `isLeased` means that the worker will enforce the requested lease. The first release omits `enforcesQuotas`. */
+  /** `isLeased` means that the worker will enforce the requested lease. */
   confirmed: shape.record({
     isLeased: shape.optional(shape.boolean),
-    enforcesQuotas: shape.optional(shape.boolean),
     revision: shape.optional(shape.integer(1)),
     ...leaseTermsFields,
   }),
   noted: shape.record({}),
-  left: shape.record({}),
   limit: shape.record({ timeMs: changedLimit }),
   saving: shape.record({}),
   saved: shape.record({ bytes: shape.integer(), snapshot: shape.optional(sha256), note: shape.optional(reason) }),
@@ -318,8 +313,6 @@ const reply = shape.union({
     ranges: shape.list(shape.record({ id: eventNumber, leaseMs, indexes: rangeIndexes }), SESSION_RANGES_MAX),
     unrecorded: shape.list(unitId, SYNCED_COUNT_MAX),
     hasMore: shape.boolean,
-    /** Whether results may come in packed usage records. */
-    readsPacked: shape.optional(shape.boolean),
     /** The session's part of the array's concurrency limit. */
     slotsCount: shape.optional(shape.integer()),
   }),

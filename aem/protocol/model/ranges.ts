@@ -2,10 +2,6 @@ import { shape, type PeerId, type Shape } from '../../../overlay/index.ts'
 import { leaseMs, OUTPUT_STREAMS, type OutputStream, type UnitUsage } from '../base/index.ts'
 import { elementCountOf, readArray } from '../jobspec/index.ts'
 
-/** The job format that a replica must read to store the events in this file. */
-export const RANGES_FORMAT = 3
-/** The job format that a replica must read to verify packed usage records, and to count slots as a controller. */
-export const RUNNERS_FORMAT = 5
 /** The most elements in one range. A larger range saves requests, but more elements wait if its node fails. */
 export const RANGE_COUNT_MAX = 512
 /** The most open ranges of one session. */

@@ -21,7 +21,7 @@ export function afterCopy(view: JobView, event: CopyEvent): JobView {
   const { checkpoint: number, atMs } = event
   const checkpoints = { lastNumber: number, lastAtMs: atMs, kept: view.checkpoints?.kept ?? [] }
   const warned = event.warning !== undefined && { warning: { attempt, text: event.warning } }
-  // A replica of an older version may have dropped the snapshots.
+  // A log that a replica before 0.3 has stored can lack the snapshots.
   if (event.type === 'checkpoint-failed' || !event.snapshots)
     return { ...view, checkpoints, ...warned, ...(unsaved && { unsaved: { ...unsaved, hasFailed: true } }) }
   const { unitsCount, bytes, keepers, snapshots } = event

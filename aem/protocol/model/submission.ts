@@ -87,8 +87,8 @@ export interface Submission {
 }
 
 /**
- * Returns the Git commit in a submission's body. It is outside the description, so older daemons and idempotency keys
- * ignore it. Older daemons accept any value, so an invalid one must not be an error.
+ * Returns the Git commit in a submission's body. It is outside the description, so idempotency keys ignore it. A
+ * stored submission can hold any value, so an invalid one must not be an error.
  */
 export function commitOf(body: unknown): string | undefined {
   const { commit } = body as { readonly commit?: unknown }

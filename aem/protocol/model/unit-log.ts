@@ -38,7 +38,7 @@ export type UnitEventPayload =
   /** The unit's process is running. */
   | { readonly type: 'started' }
   /**
-   * Format 5: the time limit is `timeMs` and may become `tentativeMs`; 0 means none. It is not reported to the controller.
+   * The time limit is `timeMs` and may become `tentativeMs`; 0 means none. It is not reported to the controller.
    */
   | { readonly type: 'retimed'; readonly timeMs: number; readonly tentativeMs?: number }
   /** The unit must stop. Its process, if any, is signalled. */
@@ -57,7 +57,7 @@ export interface Assignment {
   readonly index: number
   /** The node of each unit, by index. */
   readonly peers: readonly PeerId[]
-  /** Format 6: by index, the address at which the other units reach each one. Empty if it is unknown. */
+  /** By index, the address at which the other units reach each one. Empty if it is unknown. */
   readonly hosts?: readonly string[]
   /** After a resize: the indexes that no longer have a unit. */
   readonly absent?: readonly number[]
@@ -79,7 +79,7 @@ export interface Assignment {
   readonly isAwaited?: boolean
   /** The checkpoint to resume from. */
   readonly saved?: SavedState
-  /** The files that a resumable job's earlier attempts wrote. Workers before job format 4 ignore them. */
+  /** The files that a resumable job's earlier attempts wrote. */
   readonly earlierFiles?: EarlierFiles
   /** Invites the worker to lease ranges of the element's array, if the element turns out to be short. */
   readonly offersRanges?: boolean

@@ -125,7 +125,7 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly inputs: readonly InputFile[]
   /** The input that holds the job's secrets. It never enters the sandbox. */
   readonly secrets?: InputFile
-  /** Format 6: whether the unit gets a Kerberos ticket. */
+  /** Whether the unit gets a Kerberos ticket. */
   readonly kerberos?: boolean
   /** The volumes among `loans` that the unit may use through its socket. */
   readonly volumes?: readonly string[]
@@ -169,7 +169,7 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly writtenBy?: string
   /** The node of each unit, by index. */
   readonly peers: readonly PeerId[]
-  /** Format 6: by index, the address at which the other units reach each one. Empty if it is unknown. */
+  /** By index, the address at which the other units reach each one. Empty if it is unknown. */
   readonly hosts?: readonly string[]
   /** After a resize: the indexes that no longer have a unit. */
   readonly absent?: readonly number[]

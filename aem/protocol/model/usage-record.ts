@@ -84,7 +84,7 @@ export function signRecord(record: object, { crypto }: Pick<Signer, 'crypto'>): 
   return { ...signed, signature: crypto.sign(CONTEXT, signed as Plain) }
 }
 
-/** Removes the reasons that older releases would drop, after which they would reject the signature. */
+/** Removes the reasons that an exit can do without. Every member may read a record. */
 function withoutOptionalReason(exit: UnitExit): UnitExit {
   if (exit.kind === 'signalled') return { kind: exit.kind, signal: exit.signal }
   return exit.kind === 'timeout' || exit.kind === 'unleased' || exit.kind === 'oom' ? { kind: exit.kind } : exit

@@ -1,13 +1,10 @@
-import { Semaphore, type PeerId } from '../../../overlay/index.ts'
+import { type PeerId } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import { LEAVING_COUNT_MAX } from '../model/index.ts'
 import { inBackground, unlessStopping, type JobContext } from '../ports/index.ts'
 
 /** How long a node's next request gathers jobs. Longer saves requests, but a node may offer its room to more of them. */
 const GATHER_MS = 50
-
-/** The maximum number of concurrent requests to a node that takes one job at a time. */
-const ASKED_AT_ONCE = 32
 
 /**
  * Takes cancelled jobs out of node queues. The first leaves at once, and those that follow share requests. Only a job
@@ -43,9 +40,6 @@ export class Departures {
   }
 
   async #send(node: PeerId, [jobId, ...others]: readonly JobId[]): Promise<void> {
-    const reply = await this.#context.ask(node, { type: 'leave', jobId: jobId!, ...(others.length > 0 && { others }) })
-    if (reply.type === 'left') return
-    const semaphore = new Semaphore(ASKED_AT_ONCE)
-    await Promise.all(others.map((id) => semaphore.run(() => this.#context.ask(node, { type: 'leave', jobId: id }))))
+    await this.#context.ask(node, { type: 'leave', jobId: jobId!, ...(others.length > 0 && { others }) })
   }
 }

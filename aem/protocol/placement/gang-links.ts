@@ -7,8 +7,8 @@ import type { ControllerPorts, JobContext, ReachedHosts } from '../ports/index.t
 /**
  * Keeps a gang on nodes whose units can connect to each other, and chooses their addresses. Daemons talk through relays and
  * a single open port, so that proves nothing about a job's own connections. Each node therefore tests the others, and a
- * node's address is one that all of them have reached. A pair that cannot be tested, as with an older release, is presumed
- * to work.
+ * node's address is one that all of them have reached. A pair that cannot be tested, as with a batch node, is presumed to
+ * work.
  */
 
 /** Up to this many nodes test every pair. In a larger set, each tests the first node and the next few. */

@@ -74,10 +74,7 @@ interface ExpectedMove {
 export interface PlacerPorts
   extends
     ReservedNodesPorts,
-    Pick<
-      ControllerPorts,
-      'misfitOf' | 'allNodes' | 'readsLeaseTerms' | 'folderWorkersOf' | 'roundTripMsTo' | 'reachedFrom'
-    > {
+    Pick<ControllerPorts, 'misfitOf' | 'allNodes' | 'folderWorkersOf' | 'roundTripMsTo' | 'reachedFrom'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
 }
@@ -292,9 +289,9 @@ export class NodeFinder {
 
   /** Returns whether a job may wait for a silent node. The user of an interactive job has lost the session by then. */
   mayWait({ view: { description } }: ControlledJob): boolean {
-    if (description.onNodeLoss !== 'rerun' || description.interactive || description.reserve || description.service)
-      return false
-    return this.#ports.readsLeaseTerms(this.#leadership.origin)
+    return (
+      description.onNodeLoss === 'rerun' && !(description.interactive || description.reserve || description.service)
+    )
   }
 
   /** Returns whether a job must wait for these nodes anyway, because no other one, up or not, could run a unit. */

@@ -11,7 +11,7 @@ import { decided, joined, moved, rejected, leasesOf, type PlacementGroup } from 
 import { RemoteQueues } from './remote-queues.ts'
 import { isFound } from './reserved-nodes.ts'
 import { ONLY_HELD, WorkerClient } from './worker-client.ts'
-import { JOB_FORMAT_ATTRIBUTE, UPDATE_FORMAT, type JobDescription } from '../jobspec/index.ts'
+import { type JobDescription } from '../jobspec/index.ts'
 import { conditionsOf, wantedOf, type Outlook } from '../why/index.ts'
 
 /**
@@ -379,10 +379,9 @@ export class Placer {
     const { description } = job.view
     const conditions = description.where === before.where ? [] : conditionsOf({ ...wantedOf(description), needs: [] })
     return this.#queues.revise(job, (node) => {
-      const { attributes = {} } = this.#ports.nodes.get(node) ?? {}
-      return (
-        Number(attributes[JOB_FORMAT_ATTRIBUTE]) >= UPDATE_FORMAT &&
-        conditions.every((condition) => !condition.isLive && condition.holds(attributes, this.#context.runtime))
+      const attributes = this.#ports.nodes.get(node)?.attributes
+      return conditions.every(
+        (condition) => attributes && !condition.isLive && condition.holds(attributes, this.#context.runtime),
       )
     })
   }

@@ -285,11 +285,7 @@ export class RemoteQueues {
         chancePercent: Math.min(100, Math.ceil((100 * shortfallOf(job.view).countMin) / this.get(job).size)),
       })
       if (reply.type === 'waiting') {
-        // Only the first release estimates a standby entry. It takes it for a regular one, and would drain for it.
-        if (reply.place && place.isStandby) {
-          this.#window.exclude(job, node)
-          this.withdraw(job, [node])
-        } else if (reply.place) {
+        if (reply.place && !place.isStandby) {
           place.report = { ...reply.place, asOfMs: Math.floor(this.#context.runtime.wallMs) }
           place.roomAtMs = nowMs + (reply.place.roomInMs ?? Infinity)
           // An offer that arrived after the request was sent may be newer than this reply.

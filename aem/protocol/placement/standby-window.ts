@@ -18,7 +18,6 @@ export function standbyCountOf(nodesCount: number): number {
 export class StandbyWindow {
   readonly #candidates = new Map<ControlledJob, readonly PeerId[]>()
   readonly #admitted = new Set<ControlledJob>()
-  readonly #excluded = new WeakMap<ControlledJob, Set<PeerId>>()
 
   /** Returns whether a gang has standby entries, or will get them. */
   has(job: ControlledJob): boolean {
@@ -27,13 +26,7 @@ export class StandbyWindow {
 
   /** Returns the nodes where a gang may stand by now. */
   nodesOf(job: ControlledJob): readonly PeerId[] {
-    const nodes = this.#admitted.has(job) ? (this.#candidates.get(job) ?? []) : []
-    return nodes.filter((node) => !this.#excluded.get(job)?.has(node))
-  }
-
-  /** Stops a gang from standing by at a node that does not support it. */
-  exclude(job: ControlledJob, node: PeerId): void {
-    this.#excluded.set(job, (this.#excluded.get(job) ?? new Set<PeerId>()).add(node))
+    return this.#admitted.has(job) ? (this.#candidates.get(job) ?? []) : []
   }
 
   /** Adds a gang or replaces its nodes. One that outranks an admitted gang may extend the window to twice its size. */

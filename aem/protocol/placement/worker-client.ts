@@ -193,11 +193,9 @@ export class WorkerClient {
       if (reply.type === 'confirmed' && (reply.isAwaited || this.#finder.mayWait(job))) promised = reply
       // The job could not end any better elsewhere, so the wait has no limit.
       if (promised.isAwaited && hasNoOtherNode) promised = { isAwaited: true }
-      // The node has ignored the update, or confirmed the unit for an earlier controller.
+      // The node has confirmed the unit for an earlier controller.
       if (reply.type === 'confirmed' && reply.revision !== job.view.update?.revision)
         throw new RoostError('BUSY', 'it confirmed an earlier revision of the job')
-      if (reply.type === 'confirmed' && !reply.enforcesQuotas && this.#quota?.applies(job))
-        throw new RoostError('DENIED', 'its version of roost cannot enforce quotas; upgrade it')
     })
     if (refusal?.quota) this.#quota?.noteRefusal(job, refusal.quota)
     return { refusal, isLeased, promised }

@@ -1,10 +1,4 @@
-import {
-  announcedFormat,
-  policyDenied,
-  type PeerId,
-  type PolicyDecision,
-  type PolicyNode,
-} from '../../../overlay/index.ts'
+import { policyDenied, type PeerId, type PolicyDecision, type PolicyNode } from '../../../overlay/index.ts'
 import { KERBEROS_ATTRIBUTE, kerberosTagOf, NETWORK_ONLY_FOR_ATTRIBUTE } from '../jobspec/index.ts'
 import type { UnitOrder } from '../model/index.ts'
 import type { CommonPorts } from '../ports/index.ts'
@@ -12,10 +6,10 @@ import { requestOf, subjectOfOrder, type PolicySubject } from './subject.ts'
 
 /** What the grid policy and nodes' own policies say about one job or reservation. */
 export class JobPolicy {
-  readonly #ports: Pick<CommonPorts, 'policy' | 'nodes' | 'quotas'>
+  readonly #ports: Pick<CommonPorts, 'policy' | 'nodes'>
   readonly #subject: PolicySubject
 
-  constructor(ports: Pick<CommonPorts, 'policy' | 'nodes' | 'quotas'>, subject: PolicySubject) {
+  constructor(ports: Pick<CommonPorts, 'policy' | 'nodes'>, subject: PolicySubject) {
     this.#ports = ports
     this.#subject = subject
   }
@@ -35,7 +29,6 @@ export class JobPolicy {
     const key = this.#ports.policy?.classOf(requestOf(this.#subject))
     if (job.kerberos) return `${key ?? ''} ${this.#subject.owner} kerberos ${job.isolate?.network}`
     if (job.isolate?.network) return `${key ?? ''} ${this.#subject.owner} network`
-    if (this.#hasQuota) return `${key ?? ''} ${this.#subject.owner}`
     return key !== undefined && (job.exclusive || seesGpus) ? `${key} ${this.#subject.owner}` : (key ?? '')
   }
 
@@ -48,9 +41,6 @@ export class JobPolicy {
     const { policy, nodes } = this.#ports
     const withheld = this.withheldFrom(id)
     if (withheld !== undefined || !policy) return withheld
-    // Only a node's live answer has `FreeCores`. Its descriptor may date from before its plugins started.
-    if (attributes && 'FreeCores' in attributes && !announcedFormat(attributes, 'JobFormat') && this.#hasQuota)
-      return 'its version of roost cannot enforce quotas'
     const known = attributes ?? nodes.get(id)?.attributes
     const { job, owner } = this.#subject
     if (job.isolate?.network && (known?.[NETWORK_ONLY_FOR_ATTRIBUTE] ?? owner) !== owner)
@@ -79,10 +69,6 @@ export class JobPolicy {
     return first
   }
 
-  get #hasQuota(): boolean {
-    return (this.#ports.quotas?.rules.computeAccounts(this.#subject.owner).length ?? 0) > 0
-  }
-
   /** Throws `DENIED` if the job may not run on any node. */
   require(): void {
     throwIfDenied(this.denial)
@@ -99,7 +85,7 @@ export class JobPolicy {
 export function authorizeOrder(
   order: UnitOrder,
   self: PeerId,
-  ports: Pick<CommonPorts, 'policy' | 'nodes' | 'quotas'>,
+  ports: Pick<CommonPorts, 'policy' | 'nodes'>,
 ): Promise<undefined> | undefined {
   if (!ports.policy) return undefined
   return new JobPolicy(ports, subjectOfOrder(order)).requireOn({

@@ -118,22 +118,12 @@ export interface ControllerPorts extends CommonPorts {
   readonly keeps: (jobId: JobId) => Promise<boolean>
   /** Returns the replicas of an origin's job log, if this node is one of them. */
   readonly replicasOf: (origin: PeerId) => readonly PeerId[]
-  /** Returns whether all replicas of an origin's job log can store range leases. */
-  readonly readsRanges: (origin: PeerId) => boolean
-  /** Returns whether all replicas of an origin's job log know packed usage records and slots. */
-  readonly readsRunners: (origin: PeerId) => boolean
-  /** Returns whether all replicas of an origin's job log can store lease terms. */
-  readonly readsLeaseTerms: (origin: PeerId) => boolean
-  /** Returns whether all nodes that could replicate an origin's job log or run its units know extended leases. */
-  readonly readsExtendedLeases: (origin: PeerId) => boolean
   /** Returns the nodes that were sent a job's folder ahead of its submission. */
   readonly folderWorkersOf: (job: JobView) => readonly PeerId[]
   /** Returns the round trip to another node, if it is known. */
   readonly roundTripMsTo: ((node: PeerId) => number | undefined) | undefined
   /** Asks a node where a member's units could connect to other nodes. It never rejects. Undefined if nodes cannot test that. */
   readonly reachedFrom: ((node: PeerId, others: readonly PeerId[], member: string) => Promise<ReachedHosts>) | undefined
-  /** Returns the replicas of an origin's job log that cannot store updates. */
-  readonly replicasWithoutUpdates: (origin: PeerId) => readonly PeerId[]
   /** Lists all nodes of the grid, up or not. Returns undefined if there may be others. */
   readonly allNodes: () => readonly Pick<NodeInfo, 'id' | 'name' | 'attributes'>[] | undefined
   /** Returns whether a node has been removed from the grid for good. */

@@ -49,7 +49,7 @@ export function findInterruption(job: ObservedJob, { wallMs, nodeOf, isFrozen }:
   }
   const silences = (job.silences ?? []).flatMap(({ unit, frozenAtMs }) => {
     const silent = running.find(({ index }) => index === unit)
-    // Earlier releases log the silence of a leased unit only once it is frozen. A unit without a lease never freezes.
+    // In a log from before 0.4, a silence lacks `frozenAtMs`, and its unit is frozen. A unit without a lease never freezes.
     return silent ? (frozenAtMs ?? (silent.leaseMs === undefined ? Infinity : 0)) : []
   })
   if (silences.length > 0)

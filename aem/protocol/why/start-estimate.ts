@@ -73,7 +73,7 @@ export function estimateFromQueues(
 ): StartEstimate {
   if (queues.length < nodesCount) return { basis: 'it is not in the queues of enough nodes' }
   const known = queues.flatMap(({ likelyInMs, roomInMs, isGuess, ...queue }) => {
-    // Nodes before job format 5 count every job ahead.
+    // Without a forecast, every job ahead counts.
     const inMs = likelyInMs ?? (isGuess ? undefined : roomInMs)
     return inMs === undefined ? [] : { ...queue, atMs: queue.asOfMs + inMs }
   })

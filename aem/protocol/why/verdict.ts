@@ -161,7 +161,7 @@ function conditionText(condition: Condition, { attributes }: NodeFacts): string 
   return here.length === 0 ? condition.text : `${condition.text}: ${here.join(', ')}`
 }
 
-/** Returns whether a node offers no cores because of its disk. An older daemon offers them regardless. */
+/** Returns whether a node offers no cores because of its disk. */
 function hasFullDisk({ attributes }: NodeFacts): boolean {
   return attributeOf(attributes, 'FreeCores') === 0 && Number(attributeOf(attributes, 'FreeDisk')) < FREE_DISK_BYTES_MIN
 }

@@ -1,6 +1,6 @@
-import { announcedFormat, sample, type PeerId } from '../../../overlay/index.ts'
-import { JOB_FORMAT_ATTRIBUTE } from '../jobspec/index.ts'
-import { EXTENSIONS_FORMAT, REPLICAS_COUNT_MAX, type Delegation, type UnitOrder } from '../model/index.ts'
+import { sample, type PeerId } from '../../../overlay/index.ts'
+import { hasJobPlugin } from '../jobspec/index.ts'
+import { REPLICAS_COUNT_MAX, type Delegation, type UnitOrder } from '../model/index.ts'
 import { isStopping, type JobContext, type NodesPort } from '../ports/index.ts'
 
 /** Registers a node's claim to control an origin's jobs. Rejects if the claim is invalid. */
@@ -50,9 +50,8 @@ export async function discoverController(
     return false
   }
   if ((await askAll(new Set([origin, ...replicas, lookup.controllerOf(origin)]))) || replicas.length === 0) return
-  const strangers = (lookup.nodes.list?.() ?? []).flatMap(({ id, state, attributes }) => {
-    const mayHaveJoined = (announcedFormat(attributes, JOB_FORMAT_ATTRIBUTE) ?? 0) >= EXTENSIONS_FORMAT
-    return state === 'alive' && mayHaveJoined && !asked.has(id) ? id : []
-  })
+  const strangers = (lookup.nodes.list?.() ?? []).flatMap(({ id, state, attributes }) =>
+    state === 'alive' && hasJobPlugin(attributes) && !asked.has(id) ? id : [],
+  )
   if (strangers.length > 0) await askAll(new Set(sample(strangers, STRANGERS_COUNT, context.runtime.rng)))
 }

@@ -6,7 +6,7 @@ import type { UnitRecord } from './unit-record.ts'
 /**
  * An *eviction* stops a unit for the machine's owner without its controller's consent (`reclaimer.ts`). A controller
  * would take that exit for a failure and charge a retry. So the worker withholds the exit, and asks for preemption until
- * the controller itself stops the unit. This needs only messages that the first release knows.
+ * the controller itself stops the unit.
  */
 
 /** Starts the reason in an evicted unit's `stopping` event. Do not reword it: it is stored. */

@@ -118,7 +118,7 @@ export class NodeQueue {
 
   wait(from: PeerId, asked: JobRequest & { type: 'wait' }, demand: Demand): JobReply {
     const { nowMs } = this.#context.runtime
-    const { revision = 0, chancePercent = 100 } = asked
+    const { revision = 0, chancePercent } = asked
     let request = this.#requestOf(from, { ...demand, jobId: asked.jobId }, asked.claim)
     const { unitId: id } = request
     const earlier = this.#entries.get(id)

@@ -337,7 +337,7 @@ export class NodeResources {
 
   leave(from: PeerId, { jobId, others }: RequestOf<'leave'>): JobReply {
     this.#queue.leave(from, jobId, ...(others ?? []))
-    return { type: others ? 'left' : 'noted' }
+    return { type: 'noted' }
   }
 
   restore(order: UnitOrder): void {

@@ -282,12 +282,10 @@ export class RangeSession {
     const [askedMs, knownIds] = [this.#ports.launcher.uptimeMs, [...this.#ranges.keys()]]
     const reply = await this.#context.ask(this.#host.controllerOf(this.origin), request)
     if (reply.type !== 'ranges') return false
-    // A controller that cannot store packed records has ignored them.
-    if (this.#journal && !reply.readsPacked) return false
     this.#acknowledge(this.#finished.splice(0, sent.length), reply.unrecorded)
     if (reply.slotsCount !== undefined) this.#slots.limit = reply.slotsCount
     for (const id of knownIds) if (!reply.ranges.some((range) => range.id === id)) this.#ranges.delete(id)
-    if (reply.readsPacked && !this.#isOver) await this.#claim(reply.ranges)
+    if (!this.#isOver) await this.#claim(reply.ranges)
     this.#accept(reply)
     this.#askedMs = askedMs
     return !request.isLast

@@ -1,20 +1,15 @@
 import { shorten } from '../base/index.ts'
 import type { JobReply, JobRequest, UnitOrder } from '../model/index.ts'
-import type { WorkerPorts } from '../ports/index.ts'
 
 export type RequestOf<Type extends JobRequest['type']> = Extract<JobRequest, { type: Type }>
 
-export function confirmed(
-  { leaseMs, frozenMsMax, isAwaited, revision }: UnitOrder,
-  { quotas }: Pick<WorkerPorts, 'quotas'>,
-): JobReply {
+export function confirmed({ leaseMs, frozenMsMax, isAwaited, revision }: UnitOrder): JobReply {
   return {
     type: 'confirmed',
     ...(leaseMs !== undefined && { isLeased: true }),
     ...(frozenMsMax !== undefined && { frozenMsMax }),
     ...(isAwaited && { isAwaited }),
     ...(revision !== undefined && { revision }),
-    ...(quotas && { enforcesQuotas: true }),
   }
 }
 

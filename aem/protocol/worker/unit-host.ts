@@ -181,7 +181,7 @@ export class UnitHost {
     const known = this.#units.get(unitId)
     if (known) {
       this.#require(known, from)
-      return known.status.phase === 'released' ? refused('the unit was stopped') : confirmed(known.order, this.#ports)
+      return known.status.phase === 'released' ? refused('the unit was stopped') : confirmed(known.order)
     }
     if (this.#isUnloaded(unitId)) return refused('the unit has ended')
     if (!assignment.isInterim || from !== assignment.controller) this.#registry.require(assignment.controller, from)
@@ -435,7 +435,7 @@ export class UnitHost {
       throw thrown
     }
     this.#add(events, askedMs, leased)
-    return confirmed(order, this.#ports)
+    return confirmed(order)
   }
 
   #add(events: readonly UnitEvent[], askedMs: number, leased?: Slot): UnitRecord {

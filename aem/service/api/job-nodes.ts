@@ -32,10 +32,7 @@ export function placedOn(nodes: readonly PeerId[], wanted?: PeerId): Pick<JobSum
   return { placedOn: { nodes: sorted.slice(0, NODES_LISTED_MAX), count: nodes.length } }
 }
 
-/** Returns whether a listed job may be on a node. Older controllers name only some of a job's nodes, or none. */
-export function mayBeOn(job: JobSummary, node: PeerId | undefined): boolean {
-  if (node === undefined) return true
-  if (job.placedOn) return job.placedOn.nodes.includes(node)
-  const { nodes = [], unitsCount, startedAtMs } = job
-  return nodes.includes(node) || (startedAtMs !== undefined && nodes.length < unitsCount)
+/** Returns whether a listed job passes a filter by node. */
+export function isOn({ placedOn }: JobSummary, node: PeerId | undefined): boolean {
+  return node === undefined || placedOn?.nodes.includes(node) === true
 }

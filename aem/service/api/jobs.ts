@@ -5,7 +5,6 @@ import {
   JOB_ACTIONS,
   JOB_STATES,
   ownUnits,
-  signedNameOf,
   submittedIdOf,
   withoutSecrets,
   type JobAction,
@@ -42,7 +41,7 @@ import { interruptionOf, type InterruptionSources } from './interruptions.ts'
 import { storedWithNumber } from './job-numbers.ts'
 import type { JobResolver } from './job-resolver.ts'
 import type { StaleJobs } from './stale-jobs.ts'
-import { mayBeOn, NODES_LISTED_MAX, nodesOf, placedOn } from './job-nodes.ts'
+import { isOn, NODES_LISTED_MAX, nodesOf, placedOn } from './job-nodes.ts'
 import { StartEstimates } from './start-estimates.ts'
 
 /** A full id, which need not be that of a listed node. */
@@ -108,10 +107,7 @@ export class JobApi {
         owners.includes(job.owner) ? job : { ...job, reportedBy: node },
       )
     })
-    // Older versions ignore `parent` and `node`.
-    const current = [...own, ...reported].filter(
-      (job) => job.parent === (query.parent ?? job.parent) && mayBeOn(job, query.node),
-    )
+    const current = [...own, ...reported].filter((job) => isOn(job, query.node))
     const coverage = isAsked ? { unreached, logs } : controllers.jobCoverage({ answers, unreached }, logs)
     const stale = markStale && (await this.#listStale(query, current, coverage.unreached))
     if (stale) markStale()
@@ -128,7 +124,7 @@ export class JobApi {
     }
   }
 
-  /** Resolves the `node` filter, and asks for the fields that it needs. Older controllers have only `details`. */
+  /** Resolves the `node` filter, and asks for the fields that such a list shows. */
   async #withNodeId(query: JobListQuery): Promise<JobListQuery> {
     if (query.node === undefined) return query
     const node = NODE_ID.test(query.node) ? query.node : (await this.#dependencies.grid.resolve(query.node)).id
@@ -170,7 +166,7 @@ export class JobApi {
         : []
     })
     const jobs = summaries
-      .filter((job) => !listed.has(submittedIdOf(job.id)) && mayBeOn(job, query.node))
+      .filter((job) => !listed.has(submittedIdOf(job.id)) && isOn(job, query.node))
       .map((job) => this.#withHeir({ ...job, isStale: true }))
     if (jobs.length === 0 && replicated.size === 0) return undefined
     return {
@@ -261,30 +257,13 @@ export class JobApi {
   }
 
   async #forward(action: JobAction, id: JobId, statement: Uint8Array, { caller, signal }: ApiRequest): Promise<Job> {
-    const { remoteJobs, check } = this.#dependencies
-    try {
-      const response = await remoteJobs.ask(id, `/jobs/${id}/${action}`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/cbor', ...viewerHeaders(caller) },
-        body: statement as Uint8Array<ArrayBuffer>,
-        signal,
-      })
-      return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
-    } catch (cause) {
-      // A controller that accepts admins goes on to say who may act.
-      const { message } = asRoostError(cause)
-      const isOutdated = JOB_ACTIONS[action].isOpenToAdmins && message.endsWith('belongs to another user')
-      if (!isOutdated || !check(decodeStatement(statement), signedNameOf(action), { fresh: false }).adminName)
-        throw cause
-      throw new RoostError(
-        'DENIED',
-        `${message}, and its controller's version of roost does not let admins ${action} it`,
-        {
-          cause,
-          hint: 'ask its owner, or upgrade its controller; `roost show JOB` names both',
-        },
-      )
-    }
+    const response = await this.#dependencies.remoteJobs.ask(id, `/jobs/${id}/${action}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/cbor', ...viewerHeaders(caller) },
+      body: statement as Uint8Array<ArrayBuffer>,
+      signal,
+    })
+    return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
   }
 
   /** Streams an input file to the job's owner. Secrets cannot be read back. */

@@ -47,7 +47,7 @@ export class Prospects {
     const [description, owner] = [readDescription(raw), call.caller.member?.id]
     if (owner === undefined)
       throw new RoostError('NOT_MEMBER', 'no member is logged in on this machine', { hint: 'run `roost vo login`' })
-    if (!isClient) logGroups.admit(description)
+    if (!isClient) logGroups.requireAccepting()
     policyOf({ owner, description }).require()
     if (quotas) requireWithinQuota(quotas, owner, description, runtime.wallMs)
     const { reservation, beginMs = 0 } = description
@@ -90,7 +90,7 @@ export class Prospects {
       .slice(0, missingCount + SPARE_NODES_COUNT)
     const queues = await Promise.all(
       asked.map(async ({ id, roomAtMs }) => {
-        // An older node says only when its running units end.
+        // If the node does not answer, the end of its running units is all that is known.
         const fallback = {
           aheadCount: 0,
           isGuess: false,

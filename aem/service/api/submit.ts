@@ -28,7 +28,7 @@ type Dependencies = SubmitDependencies & {
   readonly audit?: Audit | undefined
   readonly files: Pick<GridFiles, 'mergeOffline'> | undefined
   readonly earlySearch?: { start(description: JobDescription): void }
-} & Pick<ApiDependencies, 'trust' | 'sendsMail' | 'nodes' | 'misfitOf' | 'remoteJobs'>
+} & Pick<ApiDependencies, 'trust' | 'sendsMail' | 'nodes' | 'misfitOf'>
 
 /** Receives submissions, and forwards them if another node leads the job log. */
 export class SubmitApi {
@@ -70,8 +70,7 @@ export class SubmitApi {
       })
       return submitted(view, view.controller)
     }
-    logGroups.admit(verified.submission.description)
-    await this.#admitToReservation(verified)
+    logGroups.requireAccepting()
     const jobId = jobIdOf(form.statement, crypto)
     if (!logGroups.view(jobId)) await this.#requireMerged(verified.submission.description)
     const late = AbortSignal.timeout(LEADER_WAIT_MS_MAX)
@@ -87,7 +86,7 @@ export class SubmitApi {
         this.#offered.add(jobId)
         if (leader === self) this.#dependencies.earlySearch?.start(description)
         if (leader === self) return submitted(await submitJob(form, verified, this.#dependencies))
-        // The leader may have an older policy, or run a release that has none for jobs.
+        // The latest policy may not have reached the leader yet.
         this.#dependencies.policyOf({ owner: verified.owner, description: verified.submission.description }).require()
         const response = await this.#forward(leader, form, description, signal)
         return submitted((await boundedJson(response, JOB_BYTES_MAX)) as Submitted)
@@ -157,15 +156,6 @@ export class SubmitApi {
           { cause, certain: true, hint: 'submit it again once they have merged; `roost status` shows when' },
         )
       }
-  }
-
-  /** Refuses a job in another member's reservation if an older replica, which would cancel it, could come to control it. */
-  async #admitToReservation({ owner, submission: { description } }: VerifiedSubmission): Promise<void> {
-    const { logGroups, self, remoteJobs } = this.#dependencies
-    if (description.reservation === undefined || logGroups.replicasWithoutUpdates(self).length === 0) return
-    // The controller reports a reservation that cannot be found.
-    const reservation = await remoteJobs.reservation(description.reservation).catch(() => undefined)
-    if (reservation?.allow && reservation.owner !== owner) logGroups.admit({ ...description, allow: reservation.allow })
   }
 
   /** Rejects a submission forwarded by a submit node that wrongly believes this node leads its job log. */

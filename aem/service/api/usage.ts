@@ -9,7 +9,7 @@ import {
   type GridNames,
   type RecordFormat,
 } from '../../accounting/index.ts'
-import { hideExitReason, isAuthenticRecord, expandRecord, signRecord, type UsageRecord } from '../../protocol/index.ts'
+import { hideExitReason, isAuthenticRecord, expandRecord, type UsageRecord } from '../../protocol/index.ts'
 import type { UsageLedger } from '../../store/index.ts'
 import { failureAccess, boundedLines, type UsageQuery, type UsageSums, type UsageTotalsQuery } from '../http/index.ts'
 import { unreachedNode, type ControllerClient, type Coverage } from '../peers/index.ts'
@@ -26,15 +26,12 @@ const AT_ONCE_COUNT = 50
 export interface UsageDependencies {
   readonly ledger: UsageLedger
   readonly controllers: Pick<ControllerClient, 'everyNode' | 'askEach' | 'nodeCoverage'>
-  readonly crypto: Pick<Crypto, 'verify' | 'sign'>
-  readonly host: Pick<Host, 'self' | 'trust' | 'grid'>
+  readonly crypto: Pick<Crypto, 'verify'>
+  readonly host: Pick<Host, 'trust' | 'grid'>
 }
 
-/**
- * How to yield a packed record: as it is, or as one record for each element. `signed` also gives the elements that ran here
- * signatures of their own, without which older daemons would drop them.
- */
-type Form = 'packed' | 'expanded' | 'signed'
+/** How to yield a packed record: as it is, or as one record for each element. */
+type Form = 'packed' | 'expanded'
 
 type Unreached = UsageSums['unreached']
 type NodeResponse = { readonly node: PeerId; readonly response: Response }
@@ -64,8 +61,7 @@ export class UsageAccounts {
     format: FormatName,
     call: ApiRequest,
   ): Promise<{ type: string; body: ReadableStream<Uint8Array> } & Coverage> {
-    const jsonForm = packed === 'true' ? 'packed' : 'signed'
-    const form = format === 'json' ? jsonForm : 'expanded'
+    const form = format === 'json' && packed === 'true' ? 'packed' : 'expanded'
     const { records, unreached } = await this.#ask(query, call, form, { probesFirst: true })
     const written = pipe(
       // A peer needs the signed form.
@@ -136,15 +132,14 @@ export class UsageAccounts {
     unreached: Unreached,
     form: Form,
   ): AsyncGenerator<UsageRecord, void, void> {
-    const { ledger, crypto, host } = this.#dependencies
+    const { ledger, crypto } = this.#dependencies
     const seen = new Set<string>()
     const take = (record: UsageRecord, isLocal: boolean): UsageRecord[] => {
       const fresh = expandRecord(record).filter((one) => !seen.has(one.unitId) && isSelected(one, query))
       // Accept a relayed record only with the signature of the node that ran the unit.
       if (fresh.length === 0 || !(isLocal || isAuthenticRecord(record, crypto))) return []
       for (const { unitId } of fresh) seen.add(unitId)
-      if (form === 'packed' || record.elements === undefined) return [record]
-      return form === 'signed' && record.node === host.self ? fresh.map((one) => signRecord(one, { crypto })) : fresh
+      return form === 'packed' || record.elements === undefined ? [record] : fresh
     }
     for await (const record of ledger.readSigned(query)) {
       yield* take(record, true)

@@ -12,7 +12,6 @@ const chainPlace = shape.record({ ticket: shape.text(64), relays: shape.list(sha
 const chunkMessage = shape.record({
   statement: shape.optional(shape.bytes(STATEMENT_BYTES_MAX)),
   chunks: shape.list(shape.bytes(CHUNK_BYTES), BATCH_COUNT_MAX),
-  // Only daemons of job format 5 read these two.
   block: shape.optional(shape.bytes(MESSAGE_BYTES_MAX)),
   chain: shape.optional(chainPlace),
 })

@@ -60,7 +60,7 @@ export class Download {
     return this.#store(chunks, chunks.map(sha256Of))
   }
 
-  /** Reads batches from one node: for part of a snapshot, and from daemons before job format 5. */
+  /** Reads part of a snapshot from one node, in batches. */
   fromBatches(request: (hashes: readonly string[]) => Promise<Response>): Promise<void> {
     return sendBatches([...this.#wanted.values()], async (batch) => {
       const { chunks } = await readChunkMessage(await request(batch.map(({ sha256 }) => sha256)))

@@ -128,20 +128,19 @@ export class FolderFetcher {
       this.#controllers.ask(node, `/jobs/${jobId}/folder`, {
         method: 'POST',
         headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ chunks, join, compress: true, ...(isSaved && { saved: name.sha256 }) }),
+        body: JSON.stringify({ chunks, join, ...(isSaved && { saved: name.sha256 }) }),
         signal: AbortSignal.any([signal, AbortSignal.timeout(BATCH_MS_MAX)]),
       })
     // The members of a chain expect each other to have everything.
     if (part) return download.fromBatches(request)
-    if (!places.get(node)) {
-      // An older daemon ignores `join`, and answers without a place in a chain.
-      const { chain, chunks } = await readChunkMessage(await request([], true))
-      if (chain && mayRelay) this.#relay.share(chain.ticket, this.shared(name))
-      places.set(node, chain)
-      await download.addUnasked(chunks)
-    }
-    const place = places.get(node)
-    await (place ? download.fromChain(node, place) : download.fromBatches(request))
+    const known = places.get(node)
+    if (known) return download.fromChain(node, known)
+    const { chain, chunks } = await readChunkMessage(await request([], true))
+    if (!chain) throw new RoostError('MESSAGE_MALFORMED', 'the answer has no place in a chain')
+    if (mayRelay) this.#relay.share(chain.ticket, this.shared(name))
+    places.set(node, chain)
+    await download.addUnasked(chunks)
+    await download.fromChain(node, chain)
   }
 
   /** Runs `receive` for each list of missing chunks. Callers take turns, so the next continues a cancelled one's work. */

@@ -4,11 +4,10 @@ import { startTask, type Repeating } from '../../../lib/common/index.ts'
 import type { Caller } from '../../../overlay/contract/index.ts'
 import { BoundedSet, free, RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
 import type { FolderAccess, SharedFileSystems } from '../../execution/index.ts'
-import { UNCUT_BYTES_MAX, type Chunking, type Missing, type TransferProgress } from '../../data/folders/index.ts'
+import { UNCUT_BYTES_MAX, type Missing, type TransferProgress } from '../../data/folders/index.ts'
 import {
   isFinal,
   malformedJob,
-  readDescription,
   type VerifiedSubmission,
   type CheckStatement,
   type JobId,
@@ -18,14 +17,14 @@ import {
   submittedIdOf,
 } from '../../protocol/index.ts'
 import { folderNotStored, FolderStore, snapshotKey } from '../../data/store/index.ts'
-import { boundedJson, decodeStatement } from '../http/index.ts'
+import { decodeStatement } from '../http/index.ts'
 import { indicatesLeaderChange, LEADER_RETRY_MS, LEADER_WAIT_MS_MAX, type ControllerClient } from '../peers/index.ts'
 import { readChunkMessage, type ChunkMessage } from './chunk-message.ts'
 import { FolderFetcher } from './fetcher.ts'
 import { plannedJobOf, verifyPermit, type Permit } from './permit.ts'
 import { openInputChunks, type InputChunks } from './input-chunks.ts'
 import { FolderPrefetch, type PrefetchDependencies } from './prefetch.ts'
-import { CHAIN_FORMAT, SnapshotRelay, type WantedChunks } from './relay.ts'
+import { SnapshotRelay, type WantedChunks } from './relay.ts'
 import { ReplicaChoice } from './replica-choice.ts'
 import { FolderReplication } from './replication.ts'
 import { ResultChunks } from './result-chunks.ts'
@@ -39,9 +38,6 @@ const TOUCH_MS = 60_000
 const PROGRESS_MS = 500
 /** How many large uploads are remembered between their manifest and their first content. */
 const UPLOADS_COUNT_MAX = 1_000
-/** Limits on a gateway's answer about chunking. */
-const GATEWAY_MS = 5_000
-const GATEWAY_BYTES_MAX = 1_024
 
 interface Dependencies extends PrefetchDependencies {
   readonly bytesMax: number
@@ -55,7 +51,7 @@ interface Dependencies extends PrefetchDependencies {
   readonly controllerOf: (origin: PeerId) => PeerId
   readonly logGroups: () => Pick<
     LogGroups,
-    'admit' | 'mayGive' | 'routeSubmission' | 'copyToReplicas' | 'replicasOf' | 'isReadEverywhere'
+    'requireAccepting' | 'mayGive' | 'routeSubmission' | 'copyToReplicas' | 'replicasOf'
   >
 }
 
@@ -108,16 +104,6 @@ export class FolderService implements FolderAccess {
   stop(): void {
     this.#collection.stop()
     this.#stopping.abort()
-  }
-
-  /** Returns the chunking that costs a job no worker. A client machine asks the gateway that will control the job. */
-  async chunking(controller?: PeerId): Promise<Chunking> {
-    const { host, controllers, logGroups } = this.#dependencies
-    if (!host.isClient) return logGroups().isReadEverywhere(CHAIN_FORMAT) ? 'content-defined' : 'fixed'
-    if (controller === undefined || !this.relay.formsChains(controller)) return 'fixed'
-    const response = await controllers.ask(controller, '/folders/chunking', { signal: AbortSignal.timeout(GATEWAY_MS) })
-    const { chunking } = Object(await boundedJson(response, GATEWAY_BYTES_MAX)) as { chunking?: unknown }
-    return chunking === 'content-defined' ? chunking : 'fixed'
   }
 
   /** Tells a sender which chunks to send next. */
@@ -297,7 +283,7 @@ export class FolderService implements FolderAccess {
     const { host, logGroups } = this.#dependencies
     await this.#requireStored(permit)
     // Fail as the submission would if the replicas are too old for jobs with folders.
-    logGroups().admit(readDescription({ run: 'true', stage: { here: true } }))
+    logGroups().requireAccepting()
     for (let giveUpMs: number | undefined; ; await pause(LEADER_RETRY_MS)) {
       const { leader, isInterim } = await logGroups().routeSubmission({ mayBeInterim: true })
       if (isInterim) return

@@ -1,7 +1,7 @@
 export { FolderService } from './folder-service.ts'
 export { packChunks, readChunkMessage } from './chunk-message.ts'
 export { FolderFetcher } from './fetcher.ts'
-export { CHAIN_FORMAT, formsChains, READ_COUNT_MAX, SnapshotRelay, type WantedChunks } from './relay.ts'
+export { READ_COUNT_MAX, SnapshotRelay, type WantedChunks } from './relay.ts'
 export type { InputChunks } from './input-chunks.ts'
 export { SourceChoice } from './source-choice.ts'
 export {

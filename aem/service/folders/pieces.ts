@@ -11,7 +11,7 @@ import type { InputChunks } from './input-chunks.ts'
  * block's first part is a header in JSON, with a CRC-32 that the receiver checks in either case.
  */
 
-/** A daemon asks for pieces with the Accept header. One before job format 5 answers with plain bytes. */
+/** A daemon asks for pieces with the Accept header. */
 export const PIECES_TYPE = 'application/vnd.roost.pieces'
 /** The request header in which a daemon says that it has the job's `inputs`, or can keep the unit's `backup`. */
 export const HOLDS_HEADER = 'roost-holds'

@@ -4,7 +4,6 @@ import { encode } from 'cborg'
 import { BLOCK_PARTS_MAX, BlockEncoder, EMPTY_BLOCK } from '../../../lib/common/streams/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { BoundedMap, free, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { JOB_FORMAT_ATTRIBUTE } from '../../protocol/index.ts'
 import { snapshotKey, type FolderStore, type SnapshotName } from '../../data/store/index.ts'
 import { packChunks, RELAYS_COUNT_MAX, type ChainPlace } from './chunk-message.ts'
 
@@ -17,8 +16,6 @@ import { packChunks, RELAYS_COUNT_MAX, type ChainPlace } from './chunk-message.t
  * The sender decides who may join, and gives each member a random ticket. Members serve whoever presents it.
  */
 
-/** The job format from which daemons form chains, compress chunks and read content-defined ones. */
-export const CHAIN_FORMAT = 5
 /** The most chunks in one read request. */
 export const READ_COUNT_MAX = 4_096
 /** How often a node that waits for a chunk shows its successor that it is alive. */
@@ -47,7 +44,6 @@ export interface SharedSnapshot {
 export interface WantedChunks {
   readonly chunks: readonly string[]
   readonly join?: boolean | undefined
-  readonly compress?: boolean | undefined
 }
 
 export interface ReadRequest {
@@ -60,11 +56,6 @@ interface Share extends SharedSnapshot {
   usedAtMs: number
 }
 
-/** Returns whether a node is known to take part in chains. */
-export function formsChains({ nodes }: Pick<Host, 'nodes'>, node: PeerId): boolean {
-  return Number(nodes.get(node)?.attributes?.[JOB_FORMAT_ATTRIBUTE]) >= CHAIN_FORMAT
-}
-
 /** Arranges the receivers of this node's snapshots in chains, and streams chunks to the members of any chain. */
 export class SnapshotRelay {
   readonly #host: Pick<Host, 'nodes' | 'log'>
@@ -75,19 +66,15 @@ export class SnapshotRelay {
     this.#host = host
   }
 
-  formsChains(node: PeerId): boolean {
-    return formsChains(this.#host, node)
-  }
-
   /** Answers an authorised node in CBOR. */
   async serve(
     node: PeerId,
     snapshot: SharedSnapshot,
-    { chunks, join, compress }: WantedChunks,
+    { chunks, join }: WantedChunks,
   ): Promise<Uint8Array<ArrayBuffer>> {
     const { store, name } = snapshot
     const data = await (join ? store.readHead(name) : store.readBatch(name, chunks))
-    const batch = join || compress ? await packChunks(data) : { chunks: data }
+    const batch = await packChunks(data)
     const message = { ...batch, ...(join && { chain: this.admit(node, snapshot) }) }
     return encode(message) as Uint8Array<ArrayBuffer>
   }

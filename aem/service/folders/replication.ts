@@ -84,7 +84,6 @@ export class FolderReplication {
   /** Adds a node to the chain of a snapshot, which may still be arriving. Returns whether the node has stored it all. */
   async offer(snapshot: SignedSnapshot, node: PeerId): Promise<boolean> {
     const { relay, shared } = this.#dependencies
-    if (!relay.formsChains(node)) return false
     try {
       await this.#inTurn(snapshot, node, (onProgress) => this.#sendOffer(snapshot, node, onProgress))
       return true

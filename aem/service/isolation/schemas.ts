@@ -43,8 +43,8 @@ export const isolationChangeSchema = z.discriminatedUnion('type', [
 const problem = z.string().optional().openapi({ description: 'Why it cannot be used.' })
 
 export const isolationReportSchema = z.object({
-  state: z.enum(['on', 'off', 'legacy', 'unavailable']).openapi({
-    description: "Only releases before 0.5 report `legacy`. With `unavailable`, only the owner's jobs run.",
+  state: z.enum(['on', 'off', 'unavailable']).openapi({
+    description: "With `unavailable`, only the owner's jobs run.",
   }),
   detail: z.string(),
   hint: z.string().optional(),

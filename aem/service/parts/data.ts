@@ -2,7 +2,6 @@ import { join } from 'node:path'
 import type { StepService, BackEnd } from '../../execution/index.ts'
 import { submittedIdOf } from '../../protocol/index.ts'
 import { JobApi, JobResolver, StaleJobs } from '../api/index.ts'
-import { formsChains } from '../folders/index.ts'
 import { ResultService } from '../results/index.ts'
 import { LazySavedFiles } from '../resume/index.ts'
 import { SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
@@ -99,7 +98,7 @@ function createSandboxes(earlier: Earlier): Sandboxes {
     launcher,
     controllers,
     saveChanges: async (unitId, saving) => (await savedFiles.load()).save(unitId, saving),
-    canRelay: (node) => host.nodes.get(node)?.state === 'alive' && formsChains(host, node),
+    canRelay: (node) => host.nodes.get(node)?.state === 'alive',
     keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
   })
   return { submitterFiles, sandboxFiles, savedFiles, sandboxCopies }

@@ -50,7 +50,7 @@ export function connectPeers({ host, agent, files, ledger }: Basis & Stores): Pe
     nodes: { ...host.nodes, find: earlySearch.find },
     policy: placement && {
       ...placement,
-      // A cordoned node drains itself, but not if it runs an older release or has only just woken up.
+      // A cordoned node drains itself, but not if it has only just woken up.
       denialOn: (request, node) => host.maintenance.cordonOf?.(node.id) ?? placement.denialOn(request, node),
     },
     check,

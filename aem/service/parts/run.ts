@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { LOG_RESERVE, reserveLogSpace } from '../../../lib/common/disk/index.ts'
 import { startTask } from '../../../lib/common/index.ts'
 import type { Attributes } from '../../../overlay/index.ts'
-import { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, VOLUMES_ATTRIBUTE, type JobPorts } from '../../protocol/index.ts'
+import { JOB_PLUGIN_ATTRIBUTES, VOLUMES_ATTRIBUTE, type JobPorts } from '../../protocol/index.ts'
 import { lendingHoursOf, offerAttributes, offerOf } from '../attribute-offer.ts'
 import { GUEST_CHECK_MS } from '../lending/index.ts'
 import { offerMetrics } from '../metrics.ts'
@@ -64,7 +64,7 @@ export function advertise(parts: Parts): void {
     ...((settings.memoryBytes ?? lending?.limits?.memoryBytes) !== undefined && {
       JobMemory: capacity.memoryBytes,
     }),
-    [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT,
+    ...JOB_PLUGIN_ATTRIBUTES,
     ...access(),
     ...(files && { [VOLUMES_ATTRIBUTE]: true }),
   }))

@@ -88,7 +88,7 @@ export class ControllerClient {
   async resolve(prefix: string, keptHere: readonly JobId[] = []): Promise<{ id: JobId; controller: PeerId }> {
     if (isJobId(prefix)) return { id: prefix, controller: await this.#controllerOf(prefix) }
     const { answers, unreached } = await this.#listMatches(prefix)
-    // Filter again, because older versions ignore the prefix and list their newest jobs.
+    // The answers are untrusted.
     const isSelected = (id: string): boolean => isJobId(id) && id.startsWith(prefix)
     const controlled = new Map(
       answers.flatMap(({ node, list }) => list.jobs.flatMap(({ id }) => (isSelected(id) ? [[id, node] as const] : []))),

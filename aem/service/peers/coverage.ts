@@ -58,11 +58,9 @@ export function jobCoverage(
   const unreached = new Map(coverage.unreached.map((entry) => [entry.node, entry]))
   const logs = [...reports.values()].flatMap((statuses) => statuses ?? [])
   const controlled = new Set(logs.filter(({ isControlled }) => isControlled).map(({ home: origin }) => origin))
-  // The controller may be an older daemon, which does not report its logs, or a live node that was not asked.
+  // The controller may be a live node that was not asked.
   const mayControlUnseen = (node: PeerId): boolean =>
-    reports.has(node)
-      ? reports.get(node) === undefined
-      : grid.nodes.get(node)?.state === 'alive' && unreached.get(node)?.code === undefined
+    !reports.has(node) && grid.nodes.get(node)?.state === 'alive' && unreached.get(node)?.code === undefined
   const unavailable = logs.filter(
     ({ home: origin, replicas, hasLeader }) =>
       !controlled.has(origin) &&

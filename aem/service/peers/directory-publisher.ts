@@ -1,13 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import {
-  delegatesOf,
-  isFinal,
-  isUnplaced,
-  lacksFormat,
-  type JobId,
-  type JobAgent,
-  type JobView,
-} from '../../protocol/index.ts'
+import { delegatesOf, isFinal, isUnplaced, type JobId, type JobAgent, type JobView } from '../../protocol/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 
 /** The provider key of every node that stores jobs. It covers new and old jobs, and failovers. */
@@ -31,14 +23,12 @@ const PUT_GAP_MS = 500
 export const BACKLOG_COUNT_MAX = 10
 /** How long a finished job's bucket is kept up. Its holders serve it for two more days. */
 const ENDED_KEPT_MS = 3_600_000
-/** The job format of the first daemons that look jobs up by provider records. */
-const PROVIDERS_FORMAT = 5
 
-type PublisherHost = Pick<Host, 'self' | 'nodes' | 'directory' | 'log' | 'runtime'> & Partial<Pick<Host, 'trust'>>
+type PublisherHost = Pick<Host, 'self' | 'directory' | 'log' | 'runtime'> & Partial<Pick<Host, 'trust'>>
 
 /**
  * Publishes the jobs that this node controls, in the background. A job that outlasts a tick also gets a signed record,
- * which names its replicas even if all of them are down. Older daemons read only those, so every job gets one for them.
+ * which names its replicas even if all of them are down.
  */
 export class DirectoryPublisher {
   readonly #host: PublisherHost
@@ -95,11 +85,8 @@ export class DirectoryPublisher {
     const running = views.filter(isPlaced)
     const recent = views.filter(({ state, endedAtMs = wallMs }) => isFinal(state) && wallMs - endedAtMs < ENDED_KEPT_MS)
     const listed = [...running, ...views.filter(isUnplaced), ...recent]
-    const hasOlderNodes = this.#host.nodes
-      .list()
-      .some(({ state, attributes }) => state === 'alive' && lacksFormat(attributes, PROVIDERS_FORMAT))
     let backlogCount = 0
-    const takeTurn = (view: JobView): boolean => hasOlderNodes || isPlaced(view) || backlogCount++ < BACKLOG_COUNT_MAX
+    const takeTurn = (view: JobView): boolean => isPlaced(view) || backlogCount++ < BACKLOG_COUNT_MAX
 
     const keys = new Set(listed.map(({ id }) => bucketKeyOf(id)))
     for (const key of this.#buckets) {
@@ -114,8 +101,7 @@ export class DirectoryPublisher {
       yield providers?.provide(key)
     }
 
-    const needsRecord = (view: JobView): boolean =>
-      hasOlderNodes || (!isFinal(view.state) && wallMs - view.submittedAtMs >= TICK_MS)
+    const needsRecord = (view: JobView): boolean => !isFinal(view.state) && wallMs - view.submittedAtMs >= TICK_MS
     const wanted = new Set(listed.filter(needsRecord).map(({ id }) => id))
     for (const [id, dueMs] of this.#dueMs) if (!wanted.has(id) || nowMs >= dueMs) this.#dueMs.delete(id)
     for (const id of wanted) {

@@ -22,7 +22,7 @@ export interface BackupFinderDependencies {
 
 interface Replica {
   readonly node: PeerId
-  /** The size of its backup, or 0 if it runs a release that does not say. */
+  /** The size of its backup. */
   readonly bytes: number
 }
 
@@ -90,7 +90,7 @@ export class BackupFinder {
       const { receipt, chain, unitIds, sizes } = backupListSchema.parse(await boundedJson(response, LIST_BYTES_MAX))
       if (!isChainTo(replica, chain ?? [{ holder: replica, receipt }], { jobId, node }, host.runtime.crypto)) return
       for (const [at, unitId] of unitIds.entries()) {
-        const bytes = sizes?.[at] ?? 0
+        const bytes = sizes[at] ?? 0
         const known = replicas.get(unitId) ?? []
         if (bytes < (known[0]?.bytes ?? 0)) continue
         const equals = known.filter((one) => one.bytes === bytes && one.node !== replica)

@@ -61,12 +61,11 @@ export class BackupHandover {
       .filter((node) => node.id !== backup.node && !except.includes(node.id) && mayStoreOn(nodes, node))
       .sort((one, other) => compareAvailability(availabilityOf(one), availabilityOf(other)))
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
-    for (const { id, name } of holders.slice(0, HOLDERS_TRIED_MAX))
+    for (const { id } of holders.slice(0, HOLDERS_TRIED_MAX))
       try {
         return await this.#upload(backup, id)
       } catch (thrown) {
-        const isOlder = thrown instanceof RoostError && thrown.code === 'ROUTE_NOT_FOUND'
-        failure = isOlder ? new RoostError('ROUTE_NOT_FOUND', `${name} needs a newer roost to take them`) : thrown
+        failure = thrown
       }
     throw failure
   }

@@ -72,7 +72,7 @@ export class BackupReceiver {
   /** Verifies and stores plain parts. Resolves once the backups that they complete are durable. */
   async put(node: PeerId, batch: BackupBatch): Promise<void> {
     const { store } = this.#dependencies
-    const damaged = batch.parts.find(({ data, crc }) => crc !== undefined && crc32(data) !== crc)
+    const damaged = batch.parts.find(({ data, crc }) => crc32(data) !== crc)
     if (damaged) throw new RoostError('TRANSFER_FAILED', `the backup of unit ${damaged.unitId} has a wrong checksum`)
     for (const { unitId } of batch.parts) this.#forget(node, unitId)
     await store.put(node, batch)

@@ -12,7 +12,7 @@ import {
 } from '../../../overlay/index.ts'
 import { submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
-import { formsChains, type FolderService, type Piece } from '../folders/index.ts'
+import { type FolderService, type Piece } from '../folders/index.ts'
 import type { PackedBackup } from './backup-file.ts'
 import {
   backupPieces,
@@ -234,13 +234,13 @@ export class BackupSender {
     let failure: unknown = new RoostError('PEER_UNREACHABLE', 'no other node is up')
     for (const replica of replicas.slice(0, REPLICAS_TRIED_MAX + extra.length))
       try {
-        const isStored = single && formsChains({ nodes }, replica) && (await this.#offer(replica, single))
+        const isStored = single && (await this.#offer(replica, single))
         if (!isStored) await this.#upload(replica, group)
         return this.#noteStored(group)
       } catch (thrown) {
         failure = thrown
       }
-    // Nodes of the first release store no backups, so there is nothing to wait for.
+    // Nodes without the job plugin store no backups, so there is nothing to wait for.
     if (this.#dependencies.requiresBackup || !(failure instanceof RoostError && failure.code === 'ROUTE_NOT_FOUND'))
       throw failure
   }
@@ -281,14 +281,14 @@ export class BackupSender {
       await (await controllers.ask(replica, '/result-backups/offer', request)).body?.cancel()
       return true
     } catch (thrown) {
-      if (['TRANSFER_FAILED', 'ROUTE_NOT_FOUND'].includes(asRoostError(thrown).code)) return false
+      if (asRoostError(thrown).code === 'TRANSFER_FAILED') return false
       throw thrown
     } finally {
       pending.offer = undefined
     }
   }
 
-  /** Pushes backups as plain parts: in batches, and to daemons before job format 5. */
+  /** Pushes backups as plain parts: in batches, and to a node that could not fetch them. */
   async #upload(replica: PeerId, group: readonly Pending[]): Promise<void> {
     const { host, controllers, keepMs } = this.#dependencies
     const receipts = new Map<JobId, Uint8Array>()

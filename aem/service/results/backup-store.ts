@@ -35,8 +35,8 @@ export const backupBatch = shape.record({
       totalBytes: shape.integer(),
       offset: shape.integer(),
       data: shape.bytes(BATCH_BYTES_MAX),
-      /** The CRC-32 of `data`. Daemons before job format 5 send none. */
-      crc: shape.optional(shape.integer()),
+      /** The CRC-32 of `data`. */
+      crc: shape.integer(),
       /** The sender's signature that it chose this node for the job's backups. */
       receipt: shape.bytes(64),
     }),
@@ -45,7 +45,8 @@ export const backupBatch = shape.record({
 })
 
 export type BackupBatch = ShapeOf<typeof backupBatch>
-type Part = BackupBatch['parts'][number]
+/** A part whose checksum has been verified. */
+type Part = Omit<BackupBatch['parts'][number], 'crc'>
 
 export interface StoredBackup {
   readonly node: PeerId
@@ -88,7 +89,10 @@ export class BackupStore {
   }
 
   /** Stores parts. A part at offset 0 starts its backup again. Throws `DISK_FULL` if there is no room. */
-  async put(node: PeerId, { parts, keepMs, isLastResort = false }: BackupBatch): Promise<void> {
+  async put(
+    node: PeerId,
+    { parts, keepMs, isLastResort = false }: Omit<BackupBatch, 'parts'> & { readonly parts: readonly Part[] },
+  ): Promise<void> {
     await this.#load()
     try {
       fs.mkdirSync(join(this.#root, node), { recursive: true, mode: 0o700 })

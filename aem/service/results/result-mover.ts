@@ -103,7 +103,7 @@ export class ResultMover {
       if (performance.now() > untilMs) return sender.isBackedUp(unitId)
       const sizes = await sizesElsewhere(host.self, unitId)
       const sentBytes = sender.backedUpBytes(unitId)
-      if (sentBytes !== undefined && sizes.some((bytes) => mayBeWhole(bytes, sentBytes))) return true
+      if (sentBytes !== undefined && sizes.some((bytes) => bytes >= sentBytes)) return true
       // A backup may lack large files, and a restart forgets which are whole.
       const whole = await packUnit(order, launcher, WHOLE_BYTES)
       return whole.isEmpty || sizes.some((bytes) => bytes >= whole.bytes)
@@ -247,11 +247,8 @@ export class ResultMover {
       const held = unitIds.filter((_, at) => chosen[at]!.includes(holder))
       while (held.length > 0) {
         const request = cborRequest({ unitIds: held.splice(0, ONLY_COPIES_COUNT_MAX) }, AbortSignal.timeout(STALLED_MS))
-        const response = await controllers.ask(holder, '/result-backups/only', request).catch((thrown: unknown) => {
-          // A holder before 0.4 keeps them like any backup.
-          if (asRoostError(thrown).code !== 'ROUTE_NOT_FOUND') throw thrown
-        })
-        await response?.body?.cancel()
+        const response = await controllers.ask(holder, '/result-backups/only', request)
+        await response.body?.cancel()
       }
     }
   }
@@ -271,13 +268,8 @@ export class ResultMover {
     const { finder, sender } = this.#dependencies
     const wholeBytes = heldBytes ?? sender.backedUpBytes(unitId) ?? 0
     const replicas = await finder.largest(node, unitId)
-    return replicas.filter(({ bytes }) => mayBeWhole(bytes, wholeBytes)).map((replica) => replica.node)
+    return replicas.filter(({ bytes }) => bytes >= wholeBytes).map((replica) => replica.node)
   }
-}
-
-/** A size of 0 comes from a release that does not report sizes. */
-function mayBeWhole(bytes: number, wholeBytes: number): boolean {
-  return bytes === 0 || bytes >= wholeBytes
 }
 
 function describeLoss(failed: readonly Move[]): string[] {

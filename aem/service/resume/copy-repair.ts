@@ -1,14 +1,7 @@
 import { setImmediate as yieldTurn } from 'node:timers/promises'
 import type { Host, MovedResults } from '../../../overlay/contract/index.ts'
 import { asRoostError, type PeerId } from '../../../overlay/index.ts'
-import {
-  isFinal,
-  JOB_FORMAT_ATTRIBUTE,
-  RESUME_FORMAT,
-  unitIdOf,
-  type JobId,
-  type JobView,
-} from '../../protocol/index.ts'
+import { isFinal, unitIdOf, type JobId, type JobView } from '../../protocol/index.ts'
 import type { Job, SavedSandbox } from '../http/index.ts'
 import { savedName, type SavedStores } from './saved-stores.ts'
 
@@ -139,9 +132,7 @@ export class CopyRepair {
 
   #canTake(node: PeerId): boolean {
     const { self, nodes } = this.#dependencies.host
-    const { state = 'alive', attributes } = nodes.get(node) ?? {}
-    const isOutdated = Number(attributes?.[JOB_FORMAT_ATTRIBUTE]) < RESUME_FORMAT
-    return node !== self && state === 'alive' && !isOutdated
+    return node !== self && (nodes.get(node)?.state ?? 'alive') === 'alive'
   }
 
   #blocksRetirement(progress: Progress): boolean {

@@ -38,7 +38,7 @@ export interface Dependencies extends RepairDependencies {
   readonly root: string
   readonly launcher: Pick<BackEnd, 'orderOf' | 'directoryOf'>
   readonly controllers: Pick<ControllerClient, 'ask'>
-  readonly folders: Pick<FolderService, 'relay' | 'chunking'>
+  readonly folders: Pick<FolderService, 'relay'>
   readonly bytesMax: number
   /** Returns whether a job was running here when the owner lowered the lent disk space. */
   readonly predatesDiskLimit: (jobId: JobId) => boolean
@@ -92,14 +92,13 @@ export class SavedFiles {
     if (!unit) throw new RoostError('UNIT_NOT_FOUND', 'its sandbox has been deleted')
     if (keepers.length === 0) throw new RoostError('GROUP_UNREACHABLE', 'no replica of the job log is up')
     const { jobId } = unit.order
-    const { host, folders, bytesMax, predatesDiskLimit } = this.#dependencies
+    const { host, bytesMax, predatesDiskLimit } = this.#dependencies
     const others = keepers.filter((node) => node !== host.self)
     const mayExceed = others.length > 0 && predatesDiskLimit(jobId) && hasEnded(unit.directory)
     if (mayExceed) this.#inTransit.add(jobId)
     const saving = this.#change(jobId, async (store) => {
-      const chunking = keepers.every((node) => folders.relay.formsChains(node)) ? await folders.chunking() : 'fixed'
       const roomBytes = this.#stores.roomFor(jobId, mayExceed ? bytesMax : undefined)
-      const saved = await takeSnapshot(store, unit, roomBytes, chunking)
+      const saved = await takeSnapshot(store, unit, roomBytes)
       const offer = { unitId, checkpoint, place, bytes: saved.bytes, sha256: saved.snapshot, isSnapshot: true }
       if (mayExceed && saved.bytes > this.#stores.roomFor(jobId)) {
         await this.#handOver(jobId, offer, others)
@@ -206,7 +205,7 @@ export class SavedFiles {
     const previous = unitId === undefined ? undefined : this.#find(unitId)
     if (previous?.order.jobId !== unit.order.jobId) return undefined
     try {
-      return [(await takeSnapshot(store, previous, Infinity, await this.#dependencies.folders.chunking())).snapshot]
+      return [(await takeSnapshot(store, previous, Infinity)).snapshot]
     } catch (thrown) {
       await warn(unit, `the last files of attempt ${previous.order.attempt} are missing`, thrown)
       return undefined

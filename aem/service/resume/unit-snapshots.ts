@@ -13,7 +13,7 @@ import {
   type UnitId,
   type UnitOrder,
 } from '../../protocol/index.ts'
-import { encodeManifest, type Chunking } from '../../data/folders/index.ts'
+import { encodeManifest } from '../../data/folders/index.ts'
 import type { FolderStore } from '../../data/store/index.ts'
 import { captureChanges, OpenFiles, type Capture, type Kill } from '../../execution/resume/index.ts'
 import { savedName } from './saved-stores.ts'
@@ -45,12 +45,7 @@ export interface LocalUnit {
  * Stores what a local unit has written as a snapshot. If some files may be half written, returns the previous snapshot
  * with a note. Throws instead if that would go unnoticed for long, or be combined with newer files of other units.
  */
-export async function takeSnapshot(
-  store: FolderStore,
-  unit: LocalUnit,
-  bytesMax: number,
-  chunking: Chunking,
-): Promise<SavedChanges> {
+export async function takeSnapshot(store: FolderStore, unit: LocalUnit, bytesMax: number): Promise<SavedChanges> {
   const { order, directory } = unit
   const write = (chunk: Uint8Array): Promise<void> => store.write(UNNAMED, [chunk])
   const kill = killOf(directory)
@@ -61,10 +56,10 @@ export async function takeSnapshot(
     kill,
     only: order.tasks && order.index > 0 ? await new SandboxReplica(directory).listUncollected() : undefined,
     bytesMax,
-    chunking,
+    chunking: 'content-defined',
     write,
   })
-  const { sha256: snapshot, chunks } = encodeManifest(entries, chunking)
+  const { sha256: snapshot, chunks } = encodeManifest(entries, 'content-defined')
   for (const chunk of chunks.values()) await write(chunk)
   if (!(await isStored(store, snapshot)))
     throw new RoostError('DISK_FULL', 'the disk has no room for a copy of the files')

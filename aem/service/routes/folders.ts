@@ -16,10 +16,6 @@ const wantedChunks = z.object({
     .boolean()
     .optional()
     .openapi({ description: 'Asks for a place in the chain of nodes that pass the snapshot on.' }),
-  compress: z
-    .boolean()
-    .optional()
-    .openapi({ description: 'Asks for the chunks as one block, compressed if that pays.' }),
   saved: z
     .string()
     .regex(/^[0-9a-f]{64}$/)
@@ -35,10 +31,9 @@ const readRequest = z.object({
 
 export const routes = {
   chunking: route('GET /folders/chunking', {
-    summary: 'Find out whether all known nodes read content-defined chunks',
+    summary: 'Get the chunking of large files, which is always `content-defined`',
     access: { callers: LOCAL_OR_PEER },
-    request: { query: z.object({ controller: z.string().max(128).optional() }) },
-    responses: json(z.object({ chunking: z.enum(['fixed', 'content-defined']) }), 'How to cut files into chunks'),
+    responses: json(z.object({ chunking: z.enum(['content-defined']) }), 'How to cut files into chunks'),
   }),
   missing: route('POST /folders/missing', {
     summary: "List the chunks of a folder's snapshot that this node needs next",
@@ -123,9 +118,7 @@ export function folderRoutes({ folders, savedFiles }: RouteHandlers) {
     .openapi(routes.replicate, async (context) =>
       context.json(await folders.replicate(context.req.raw, context.env.caller), 200),
     )
-    .openapi(routes.chunking, async (context) =>
-      context.json({ chunking: await folders.chunking(context.req.valid('query').controller) }, 200),
-    )
+    .openapi(routes.chunking, (context) => context.json({ chunking: 'content-defined' as const }, 200))
     .openapi(routes.offer, async (context) => {
       const lines = await folders.accept(context.req.raw, context.env.caller)
       return context.body(lines, 200, { 'content-type': 'application/x-ndjson' }) as never

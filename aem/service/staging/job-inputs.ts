@@ -60,7 +60,7 @@ export function jobInputs(files: GridFiles, check: CheckStatement): JobInputs {
             : recallOnce(`${owner} ${volume}:${path}`, statement, () => lent().recall?.(path)))
           if (progress?.filesCount) pending.push([`${volume}:${path}`, progress.problem].filter(Boolean).join('; '))
         } catch (thrown) {
-          // Staging reports a path that is missing or closed. An older catalog, which rejects the query, has no archives.
+          // Staging reports a path that is missing or closed.
           isUnknown ||= isTransient(thrown)
         }
       return pending[0] ? { state: 'pending', detail: pending[0] } : { state: isUnknown ? 'unknown' : 'none' }

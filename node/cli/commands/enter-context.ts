@@ -73,7 +73,7 @@ async function warnOfUnisolatedJobs(session: Session): Promise<void> {
     const report = await findIsolationRoute(session)
       .then(({ route }) => get<{ state: string }>({ fetch: session.inContext(name).fetchAnyVersion }, route))
       .catch(() => undefined)
-    if (report?.state === 'off' || report?.state === 'legacy')
+    if (report?.state === 'off')
       session.output.progress(
         `warning: jobs in context ${name} are not isolated, so they can read this grid's keys too; run \`roost --context ${name} node isolation on\``,
         'warning',

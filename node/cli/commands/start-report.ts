@@ -31,7 +31,7 @@ export async function reportStart(
     !status.isClient && status.plugins.some(({ name, state }) => name === jobs.plugin && state === 'running')
   const isolation = runsJobs ? await get<IsolationReport>({ fetch }, jobs.route) : undefined
   // An owner who has opted out is reminded only on joining.
-  const isWarned = isolation?.hint && (hasJoined || isolation.state === 'legacy' || isolation.state === 'unavailable')
+  const isWarned = isolation?.hint && (hasJoined || isolation.state === 'unavailable')
   const boot = await describeBoot(dataDir, host.env)
   const maySleep = availability?.kind === 'sometimes' && !wasRunning
   const warnings = [

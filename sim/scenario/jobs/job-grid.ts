@@ -1,4 +1,4 @@
-import { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE } from '../../../aem/protocol/index.ts'
+import { JOB_PLUGIN_ATTRIBUTES } from '../../../aem/protocol/index.ts'
 import { availabilityAttributes, UNKNOWN_AVAILABILITY } from '../../../overlay/discovery/index.ts'
 import type { NodeHost } from '../../engine/index.ts'
 import type { JobNodes } from '../../jobs/index.ts'
@@ -17,7 +17,7 @@ export type JobGrid = DiscoveryGrid | OracleGrid
 /** The core count of a machine without a `Cores` attribute. */
 const CORES = 8
 /** What a new daemon advertises on a machine that gives no sign of whether it stays up. */
-const DAEMON_ATTRIBUTES = { [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT, ...availabilityAttributes(UNKNOWN_AVAILABILITY) }
+const DAEMON_ATTRIBUTES = { ...JOB_PLUGIN_ATTRIBUTES, ...availabilityAttributes(UNKNOWN_AVAILABILITY) }
 
 /** Builds a settled grid with no jobs. */
 export async function buildJobGrid(context: ScenarioContext, jobNodes: JobNodes): Promise<JobGrid> {

@@ -1,4 +1,4 @@
-import { JOB_FORMAT, JOB_FORMAT_ATTRIBUTE, type WorkerPorts } from '../../../aem/protocol/index.ts'
+import { JOB_PLUGIN_ATTRIBUTES, type WorkerPorts } from '../../../aem/protocol/index.ts'
 import type { Attributes } from '../../../overlay/attributes/index.ts'
 import { availabilityAttributes, type Availability, type Nodes } from '../../../overlay/discovery/index.ts'
 import type { PeerId } from '../../../overlay/env/index.ts'
@@ -24,7 +24,7 @@ const LEARN_MS = 5_000
 const CONNECTION_MS = 12_000
 
 export interface LabOptions {
-  /** Selects the rules of release 0.2: fixed votes and write quorums, leases that kill, and no `resume` or look-ahead. */
+  /** Selects the rules to compare with: fixed votes and write quorums, leases that kill, and no `resume` or look-ahead. */
   readonly isOldPolicy?: boolean
   /** Replaces only the voting rule, with fixed majorities. */
   readonly hasFixedVotes?: boolean
@@ -199,7 +199,7 @@ export class LabGrid {
     return {
       Cores: this.#calendar.machines[index]!.cores,
       Dynamic: [FREE_SPACE_ATTRIBUTE],
-      [JOB_FORMAT_ATTRIBUTE]: JOB_FORMAT,
+      ...JOB_PLUGIN_ATTRIBUTES,
       ...(!this.isOldPolicy && availabilityAttributes(availability, isGoingAway)),
     }
   }

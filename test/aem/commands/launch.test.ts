@@ -13,7 +13,6 @@ import { parseJobText, parseJobTexts } from '../../../aem/description/index.ts'
 import {
   commandForItem,
   commandForRow,
-  requirementOf,
   indexesOf,
   mergeFields,
   readDescription,
@@ -236,15 +235,6 @@ describe('files of items', () => {
 
   test('can be commands with comments and continued lines', async () => {
     expect((await read('# all\r\na \\\r\n b\r\n\r\nc', 'commands')).items).toEqual(['a \\\n b', 'c'])
-  })
-
-  test.each([
-    [{ run: 'x', each: { lines: 'f' } }, 2],
-    [{ run: 'x', each: { lines: 'f', 'own-input': true } }, 5],
-    [{ run: 'x', each: { table: 'f' } }, 5],
-    [{ each: { commands: 'f' } }, 5],
-  ])('keep %j on nodes of format %i', (job, format) => {
-    expect(requirementOf(readDescription(job))).toContain(`JobFormat >= ${format}`)
   })
 })
 

@@ -2,16 +2,15 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parseJobText, type JobText } from '../../../aem/description/index.ts'
-import { jobFormatOf } from '../../../aem/protocol/jobspec/index.ts'
 import { runText } from './run-text.ts'
 
 const PER_NODE = '#ROOST batch: false'
 const read = (...lines: string[]): JobText =>
   parseJobText(['#!/bin/sh', ...lines].join('\n'), 'job.sh', undefined, { directory: '/project', env: { MINE: '1' } })
 
-test('`batch: false` gives a job of format 1 without a folder or inherited variables', () => {
+test('`batch: false` gives a job without a folder or inherited variables', () => {
   const { description } = read('#SBATCH -N 2 -n 4 --gres=gpu:a100:2 --export=ALL,A=1 -D sub -i in', PER_NODE)
-  expect(jobFormatOf(description) > 1).toBe(false)
+  expect(description.tasks).toBeUndefined()
   expect(description).toMatchObject({
     nodes: 2,
     cores: 2,
@@ -33,14 +32,14 @@ test('`batch: false` sets the SLURM_ variables and file names of the first relea
   expect(readFileSync(join(sandbox, 'k3x_5-k3x-5-node'), 'utf8')).toBe('k3x_5 k3x 5 4 4\n2 8 1 job.sh 0\n')
 })
 
-test.each(['srun ./a', 'time mpirun ./a'])('a checkpointed script with %j runs once, on upgraded nodes', (line) => {
+test.each(['srun ./a', 'time mpirun ./a'])('a checkpointed script with %j runs once', (line) => {
   const { description } = read('#SBATCH -N 2', '#ROOST checkpoint: true', line)
-  expect([description.tasks !== undefined, jobFormatOf(description)]).toEqual([true, 5])
+  expect(description.tasks).toBeDefined()
 })
 
 test.each(['#SBATCH -N 2', '#PBS -N a\n#ROOST nodes: 2'])('a checkpointed script runs on every node: %j', (lines) => {
   const { description, notes } = read(lines, '#ROOST checkpoint: true')
-  expect([description.nodes, jobFormatOf(description) > 1]).toEqual([2, false])
+  expect([description.nodes, description.tasks]).toEqual([2, undefined])
   expect(notes.at(-1)).toContain('runs on every node')
 })
 
@@ -51,8 +50,8 @@ test.each([
   ['echo $SLURM_JOB_ID', true],
   ['#ROOST batch: true', true],
   ['#SBATCH -c 2\n#ROOST checkpoint: true', true],
-])('%j needs format 2: %s', (text, expected) => {
-  expect(jobFormatOf(read(text).description) > 1).toBe(expected)
+])('%j is a batch script: %s', (text, expected) => {
+  expect(read(text).description.tasks !== undefined).toBe(expected)
 })
 
 test('`batch` must be a boolean', () => {

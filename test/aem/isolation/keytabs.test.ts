@@ -4,7 +4,6 @@ import { expect, test } from 'vitest'
 import { loadKerberos } from '../../../aem/execution/index.ts'
 import { readKrb5Conf } from '../../../aem/execution/kerberos/krb5-conf.ts'
 import { UnitSetup } from '../../../aem/execution/unit-setup.ts'
-import { readDescription, requirementOf } from '../../../aem/protocol/index.ts'
 import { keytabDirectoriesOf, keytabProblem, readKerberosSettings } from '../../../aem/service/isolation/keytabs.ts'
 import { NODE, orderFor, quiet, temporaryDirectory } from '../execution/fixture.ts'
 
@@ -39,10 +38,6 @@ test('uses no keytab that is missing, has another name, or has moved into view',
   rmSync(keytab)
   symlinkSync('/etc/passwd', keytab)
   expect(keytabProblem(keytab, [])).toContain('jobs can read it')
-})
-
-test('keeps the job from older daemons', () => {
-  expect(requirementOf(readDescription({ run: 'true', kerberos: true }))).toContain('JobFormat >= 6')
 })
 
 test('a worker refuses an unmapped member and an untrusted child, whatever the controller chose', async () => {

@@ -61,7 +61,7 @@ test('runs in place only inside one of the mounts', () => {
 
 test('needs a grant, and a node that can mount', () => {
   expect(volumesOf(read('home:/'))).toEqual(['home'])
-  expect(requirementOf(read('home:/'))).toMatch(/JobFormat >= 3[^]*Mounts == true/)
+  expect(requirementOf(read('home:/'))).toContain('Mounts == true')
 })
 
 test('finds a mount behind symbolic links', () => {

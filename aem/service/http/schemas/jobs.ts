@@ -264,8 +264,7 @@ export const jobListQuerySchema = z.object({
     .openapi({ description: 'Add `perUnit`, `elements`, `after` and `nodes` to each job.' }),
   placedOn: z.stringbool().optional().openapi({ description: 'Add `placedOn` to each job.' }),
   node: z.string().max(256).optional().openapi({
-    description:
-      "Filter by a node's name or id. A listed job without `placedOn` has an older controller, and may be elsewhere.",
+    description: "Filter by a node's name or id.",
   }),
   estimates: z.stringbool().optional().openapi({ description: 'Add `estimate` to each waiting job.' }),
   limit: z.coerce

@@ -63,7 +63,7 @@ export const resultFileRequestSchema = resultFilesRequestSchema
 
 export const backupListSchema = z.object({
   unitIds: z.array(unitId),
-  sizes: z.array(z.int().min(0)).optional().openapi({ description: 'The bytes of each backup, in the same order.' }),
+  sizes: z.array(z.int().min(0)).openapi({ description: 'The bytes of each backup, in the same order.' }),
   receipt: z.string().openapi({ description: 'The signature with which the sender chose this node, in hexadecimal.' }),
   chain: z
     .array(z.object({ holder: z.string().max(128), receipt: z.string().max(128) }))

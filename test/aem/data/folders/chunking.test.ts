@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { cutChunks, type Chunking } from '../../../../aem/data/folders/index.ts'
 import { WorkingCopy } from '../../../../aem/execution/folders/working-copy.ts'
-import { jobFormatOf, readDescription } from '../../../../aem/protocol/jobspec/index.ts'
+import { readDescription } from '../../../../aem/protocol/jobspec/index.ts'
 import { folderWith, noise, openStore, upload } from './fixture.ts'
 
 const MIB = 1024 ** 2
@@ -35,11 +35,10 @@ test('an insertion costs one chunk, and the copy keeps its holes', async () => {
   expect(512 * statSync(join(sandbox, 'a')).blocks).toBeLessThan(4 * MIB)
 })
 
-test('a job has format 5 only if its manifest has version 2', () => {
-  const formatWith = (fields: object): number =>
-    jobFormatOf(
-      readDescription({ run: 'true', stage: { snapshot: { sha256: 'a'.repeat(64), files: 1, bytes: 1, ...fields } } }),
-    )
-  expect([formatWith({}), formatWith({ version: 2 })]).toEqual([2, 5])
-  expect(() => formatWith({ version: 3 })).toThrow('version')
+test('a snapshot may have a manifest of version 2, but of no later one', () => {
+  const readWith = (version: number): unknown =>
+    readDescription({ run: 'true', stage: { snapshot: { sha256: 'a'.repeat(64), files: 1, bytes: 1, version } } }).stage
+      .snapshot
+  expect(readWith(2)).toMatchObject({ version: 2 })
+  expect(() => readWith(3)).toThrow('version')
 })

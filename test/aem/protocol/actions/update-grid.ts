@@ -6,10 +6,7 @@ import { JobGrid, type GridOptions } from '../job-grid.ts'
 /** A grid without faults whose jobs are submitted at the first machine. Default: one machine with one core. */
 export class UpdateGrid extends JobGrid {
   static async start(options: Partial<GridOptions> = {}): Promise<UpdateGrid> {
-    const wrapPorts: GridOptions['wrapPorts'] = (_node, { nodes }) => ({
-      nodes: { ...nodes, get: (id) => ({ ...nodes.get(id)!, attributes: { JobFormat: 5 } }) },
-    })
-    const grid = new UpdateGrid({ seed: 1, machineCount: 1, cores: 1, wrapPorts, ...options })
+    const grid = new UpdateGrid({ seed: 1, machineCount: 1, cores: 1, ...options })
     for (const machine of grid.machines.values()) machine.diskFaultShare = 0
     await grid.wait(options.isReplicated ? 10 : 1)
     return grid

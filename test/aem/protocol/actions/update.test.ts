@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { withUpdates } from '../../../../aem/client/index.ts'
-import { publicEvent, readDescription, requirementOf, viewOf } from '../../../../aem/protocol/index.ts'
+import { publicEvent, readDescription, viewOf } from '../../../../aem/protocol/index.ts'
 import { amend } from '../../../../aem/protocol/jobspec/index.ts'
 import { ALWAYS } from '../../../../sim/jobs/index.ts'
 import { SLOW } from '../../../support/long-test.ts'
@@ -102,10 +102,9 @@ describe('a queued job', () => {
   test('starts once it fits, and keeps the new values private', async () => {
     const grid = await UpdateGrid.start()
     const id = await grid.add(9, { cores: 64 })
-    const { description } = await update(grid, id, { cores: 1, where: 'Secret =!= 1' })
+    await update(grid, id, { cores: 1, where: 'Secret =!= 1' })
     await grid.wait(1)
     expect(grid.view(id)!.state).toBe('running')
-    expect(requirementOf(description)).toContain('JobFormat >= 5')
     expect(JSON.stringify(grid.logOf(id)!.map(publicEvent))).not.toMatch(/Secret|"type":"updated"/)
   })
 

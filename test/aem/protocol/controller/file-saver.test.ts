@@ -1,12 +1,5 @@
 import { expect, test } from 'vitest'
-import {
-  INITIAL_CURSOR,
-  jobFormatOf,
-  noticesIn,
-  readDescription,
-  resumeOf,
-  type JobFields,
-} from '../../../../aem/protocol/index.ts'
+import { INITIAL_CURSOR, noticesIn, readDescription, resumeOf, type JobFields } from '../../../../aem/protocol/index.ts'
 import { SLOW } from '../../../support/long-test.ts'
 import { seedsFrom } from '../../../support/seed.ts'
 import { faultyGrid, runFaults } from '../faults.ts'
@@ -33,12 +26,11 @@ async function start(fields: JobFields, element = '') {
   return { grid, origin, id, first, started, node: first.order.peers[0]!, view: () => grid.view(submitted)! }
 }
 
-test('a batch script resumes without job format 4, and any job can opt in or out', () => {
+test('a batch script resumes by default, and any job can opt in or out', () => {
   const batch = { tasks: 1, grace: 30 }
   const jobs = [{}, batch, { resume: { every: '2s' } }, { ...batch, resume: false }, { ...batch, checkpoint: true }]
   const read = jobs.map((fields) => readDescription({ run: 'true', ...fields }))
   expect(read.map(resumeOf)).toEqual([undefined, {}, { everyMs: 2_000 }, undefined, undefined])
-  expect(read.map(jobFormatOf)).toEqual([1, 2, 4, 4, 2])
   expect(() => readDescription({ run: 'true', resume: true, checkpoint: true })).toThrow('cannot be combined')
   expect(() => readDescription({ run: 'true', resume: { every: 0 } })).toThrow('resume.every: expected a duration')
 })
@@ -72,11 +64,10 @@ test('draining a node moves a job that asked to resume', async () => {
   expect([order.peers.includes(node), doneMs]).toEqual([false, Math.round(first.endedMs - first.beganMs)])
 })
 
-test('a job that only waits for ssh resumes without job format 4', () => {
+test('a job that only waits for ssh resumes by default', () => {
   const runs = ['sleep infinity', ['sleep', '8h'], 'tail -f /dev/null', 'sleep 60', './prepare; sleep infinity']
   const read = runs.map((run) => readDescription({ run }))
   expect(read.map(resumeOf)).toEqual([{}, {}, {}, undefined, undefined])
-  expect(read.map(jobFormatOf)).toEqual([1, 1, 1, 1, 1])
 })
 
 test('a server that a person works in takes its files along without being asked to', async () => {

@@ -83,16 +83,6 @@ test('cancelling waiting jobs takes one write each, and a few requests to each n
   assertInvariants(queue.grid, 1)
 })
 
-test('a node of an earlier release is told about each cancelled job', async () => {
-  const queue = await longQueue()
-  const older = queue.grid.services.get(queue.grid.ids[1]!)!
-  const answer = older.answer.bind(older)
-  older.answer = (from, request) =>
-    answer(from, request.type === 'leave' ? { type: 'leave', jobId: request.jobId } : request)
-  await cancel(queue, queue.queued)
-  expect(queueLengths(queue)).toEqual([0, 0])
-})
-
 test('the reply to a cancellation shows whether the job had ended before', async () => {
   const { grid, origin, queued } = await longQueue()
   const jobId = queued[0]!

@@ -118,7 +118,6 @@ test('the invariant against overlapping attempts detects a new controller that f
 test.each<[string, Scene]>([
   ['has only just started', { ranMs: 5_000 }],
   ['is on a worker that does not freeze', { agent: { frozenMsMax: 0 } }],
-  ['has an outdated log replica', { wrapPorts: () => ({ readsLeaseTerms: () => false }) }],
 ])('a job that %s moves when its lease ends', async (_, scene) => {
   const { view, wait } = await silence(scene)
   await wait(1.25)
@@ -131,9 +130,9 @@ test('a job that saves checkpoints moves within one interval', async () => {
   expect(view().attempt).toBe(2)
 })
 
-test('a unit freezes after an ordinary lease while an older release may take over its job', async () => {
-  const { process, view, wait } = await silence({ wrapPorts: () => ({ readsExtendedLeases: () => false }) })
-  await wait(2)
+test('a frozen job that no other node has taken says how to move it', async () => {
+  const { process, view, wait } = await silence({ machineCount: 2, job: { run: `exit 0 in ${2 * RUN_MS}` } })
+  await wait(12)
   expect(isFrozen(process)).toBe(true)
   expect(view().reason).toMatch(/stays frozen there .* it moves from .*roost job requeue/)
 })

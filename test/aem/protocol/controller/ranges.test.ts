@@ -213,29 +213,17 @@ test.each([
   expect(run.grid.sim.nowMs - sinceMs).toBeLessThan(withinMs)
 })
 
-test.each([
-  [
-    'a concurrency limit and a replica of format 4',
-    { array: '1-100%4' },
-    { portsOf: () => ({ readsRunners: () => false }) },
-  ],
-  ['no retry after the loss of a node', { retry: { 'node-loss': 0 } }, {}],
-  ['an outdated replica', {}, { portsOf: () => ({ readsRanges: () => false }) }],
-])('an array with %s is placed element by element', async (_what, job, options) => {
-  const run = await Run.start({ array: '1-100', ...job }, options)
+test('an array without a retry after the loss of a node is placed element by element', async () => {
+  const run = await Run.start({ array: '1-100', retry: { 'node-loss': 0 } })
   await run.until(() => run.view.state === 'done')
   expect(run.view.array!.hasLeased).toBeUndefined()
 })
 
-test.each([true, false])(
-  'elements need no logs of their own if the replicas read format 5: %s',
-  SLOW,
-  async (reads) => {
-    const run = await Run.start({}, { portsOf: () => ({ readsRunners: () => reads }) })
-    await run.end()
-    expect(run.loggedCount < 60).toBe(reads)
-  },
-)
+test('elements need no logs of their own', SLOW, async () => {
+  const run = await Run.start({})
+  await run.end()
+  expect(run.loggedCount).toBeLessThan(60)
+})
 
 test.each([1, 3])('an array with a limit of %i runs in ranges', async (limit) => {
   const run = await Run.start({ array: `1-150%${limit}` })

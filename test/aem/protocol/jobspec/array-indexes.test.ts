@@ -8,7 +8,7 @@ import {
   readArray,
   IndexSet,
 } from '../../../../aem/protocol/jobspec/arrays/array-indexes.ts'
-import { jobFormatOf, readDescription, subsetText } from '../../../../aem/protocol/jobspec/index.ts'
+import { readDescription, subsetText } from '../../../../aem/protocol/jobspec/index.ts'
 
 describe('array indexes', () => {
   test.each([
@@ -61,14 +61,11 @@ test('positions and indexes convert without expanding the ranges', () => {
     for (let to = from + 1; to <= all.length; to++) expect(set.text(from, to)).toBe(indexesText(all.slice(from, to)))
 })
 
-test('a large array needs job format 3, and thousands of its elements can be run again', () => {
+test('thousands of elements of a large array can be run again', () => {
   const job = { run: 'true', array: '0-1999998:2' }
   const chosen = [0, 2, 4, ...Array.from({ length: 5_000 }, (_, at) => 398 * (at + 1)), 1_999_998]
   const subset = readDescription({ ...job, only: subsetText({ indexes: job.array }, chosen) })
   expect([...indexesOf(subset.array!)]).toEqual(chosen)
-  expect([subset, readDescription(job), readDescription({ ...job, array: '1-10000' })].map(jobFormatOf)).toEqual([
-    3, 3, 1,
-  ])
   expect(() => readDescription({ ...job, only: 'runs:AzzzzZ' })).toThrow('expected indexes of the array')
   expect(() =>
     subsetText(

@@ -27,7 +27,7 @@ test.each([
     { count: 1, model: 'other' },
     { count: 1, model: name },
   ]
-  const my = scopeOf({ ...gpuAttributes(groups), JobFormat: 2 })
+  const my = scopeOf(gpuAttributes(groups))
   expect(isSuitableGpu(description.gpus!, { model: name })).toBe(isMatch)
   expect(evaluate(parseExpression(requirementOf(description)), { my })).toBe(isMatch)
 })

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { parseJobText } from '../../../../aem/description/index.ts'
 import {
-  jobFormatOf,
   mapJob,
   mapUri,
   readDescription,
@@ -63,6 +62,6 @@ test.each([
 })
 
 test.each([{ from: { a: 'ftp://b/c' } }, { upload: { a: 'FTP://b/c' } }, { out: ['a'], to: 'ftp://b/c' }])(
-  'staging %j needs job format 5',
-  (stage) => expect(jobFormatOf(readDescription({ run: 'a', stage }))).toBe(5),
+  'staging %j is accepted',
+  (stage) => expect(() => readDescription({ run: 'a', stage })).not.toThrow(),
 )

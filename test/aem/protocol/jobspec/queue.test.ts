@@ -43,7 +43,7 @@ test('a queue fills in only what a job leaves open, and its condition holds besi
   })
   const own = jobOf({ rank: 'Cores', priority: 0, cores: 1, gpus: 0, where: 'A || B', limits: { time: 5 } })
   expect(own).toMatchObject({ rank: 'Cores', priority: 0, cores: 1, limits: { timeMs: 5_000 } })
-  expect(requirementOf(own).replaceAll('\n', '')).toBe('((Gpus > 0 || Big) && (A || B)) && JobFormat >= 5')
+  expect(requirementOf(own).replaceAll('\n', '')).toBe('(Gpus > 0 || Big) && (A || B)')
   expect(() => requireWithinQueue(ports, 'ann', own)).not.toThrow()
 })
 

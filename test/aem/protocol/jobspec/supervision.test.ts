@@ -31,7 +31,7 @@ test.each([
 
 test.each([50, 3_000])('a node with %i modules matches those that it has, and few others', (count) => {
   const names = Array.from({ length: count }, (_, index) => `tool${index}/1.0`)
-  const my = scopeOf(checkAttributes({ ...moduleAttributes(names), JobFormat: 2 }))
+  const my = scopeOf(checkAttributes(moduleAttributes(names)))
   const matches = (...modules: string[]): boolean =>
     evaluate(parseExpression(requirementOf(readDescription({ run: 'true', modules }))), { my }) === true
   expect(matches(...names.slice(-50))).toBe(true)

@@ -1,6 +1,6 @@
 // @module-tag slow
 import { afterEach, expect, test, vi } from 'vitest'
-import { delegatesOf, JOB_FORMAT, viewOf, type JobId } from '../../../../aem/protocol/index.ts'
+import { delegatesOf, JOB_PLUGIN_ATTRIBUTES, viewOf, type JobId } from '../../../../aem/protocol/index.ts'
 import { InputCopier } from '../../../../aem/protocol/log/input-copier.ts'
 import { PendingCopies } from '../../../../aem/protocol/log/pending-copies.ts'
 import {
@@ -25,7 +25,7 @@ const LONG_MS = 3_000_000
 interface Traits {
   readonly cores?: number
   readonly kind?: 'always' | 'sometimes' | 'unknown'
-  readonly format?: number
+  readonly hasJobPlugin?: boolean
 }
 
 /** A grid whose first node submits jobs. Its log starts on the first nodes, and tests add the others. */
@@ -40,8 +40,8 @@ class Grid {
     this.sim = new Simulation({ seed, codecMode: 'strict' })
     this.nodes = new JobNodes(this.sim)
     const uniform = uniformPopulation(1, 1)
-    const attributesOf = ({ kind = 'unknown', format = JOB_FORMAT }: Traits): Attributes => ({
-      JobFormat: format,
+    const attributesOf = ({ kind = 'unknown', hasJobPlugin = true }: Traits): Attributes => ({
+      ...(hasJobPlugin && JOB_PLUGIN_ATTRIBUTES),
       ...availabilityAttributes({ kind, share: 0.5, isStated: true }),
     })
     this.#grid = new OracleGrid(this.sim, {
@@ -231,12 +231,11 @@ test('a log without unfinished jobs waits for its submitter', async () => {
   grid.expectReplicas(origin, ...first)
 })
 
-test.each(['a replica', 'another machine'])('the delegation is not extended while %s runs 0.3', async (which) => {
-  const { grid, origin, first } = await Grid.start(WAITING, [{}, which === 'a replica' ? { format: 5 } : {}])
-  grid.add({}, which === 'a replica' ? {} : { format: 5 })
+test('the delegation is not extended to a machine without the job plugin', async () => {
+  const { grid, origin, first } = await Grid.start(WAITING)
+  grid.add({ hasJobPlugin: false })
   await grid.lose(origin)
   grid.expectReplicas(origin, ...first)
-  expect(grid.log.jobLog!.format).toBe(1)
 })
 
 test('a lost replica stays until the files have reached its replacement, but not for ever', async () => {

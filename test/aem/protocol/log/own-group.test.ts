@@ -20,13 +20,13 @@ test('prefers replicas from the older half of the nodes', () => {
 /** Builds a group of `home`, `a` and the long-dead `b`. Added nodes stay learners until the test promotes them. */
 function groupWithSlowSpare(
   copyInputs: (peer: string) => void = () => {},
-  unfit?: string,
+  isAllUp = false,
   zones: Record<string, string> = {},
 ) {
   const runtime = { self: 'home', nowMs: 120_000, rng: seededRng(1), crypto: { sign: () => new Uint8Array(64) } }
   const all = ['a', 'b', 'spare'].map((id) => ({
     id,
-    state: id === 'b' && !unfit ? 'dead' : 'alive',
+    state: id === 'b' && !isAllUp ? 'dead' : 'alive',
     sinceMs: 0,
     attributes: { Zone: zones[id] },
   }))
@@ -56,7 +56,6 @@ function groupWithSlowSpare(
     copiesCount: 3,
     client: () => client,
     head: () => head,
-    isUnfit: (peer: string) => peer === unfit,
     copyInputs: async (peers: string[]) => peers.forEach(copyInputs),
   } as never)
   return {
@@ -81,15 +80,6 @@ test('no voter is removed for an unpromoted learner, and a stuck learner is drop
   expect(changes).toEqual(['add spare', 'remove spare', 'add spare'])
 })
 
-test('a live member that cannot read the jobs is replaced, and is not chosen again', async () => {
-  const { repairAfter, letIn, changes } = groupWithSlowSpare(undefined, 'a')
-  await repairAfter(0)
-  letIn()
-  expect(await repairAfter(1_000)).toEqual(['home,b,spare', ''])
-  await repairAfter(60_000)
-  expect(changes).toEqual(['add spare', 'remove a'])
-})
-
 test('copying input files to a late replica is retried until it succeeds', async () => {
   const tried: string[] = []
   const { repairAfter, letIn } = groupWithSlowSpare((peer) => {
@@ -105,7 +95,7 @@ test('copying input files to a late replica is retried until it succeeds', async
 })
 
 test('a log whose replicas share a zone moves one to another zone', async () => {
-  const { repairAfter, letIn } = groupWithSlowSpare(undefined, 'none', { a: 'room-1', b: 'room-1', spare: 'room-2' })
+  const { repairAfter, letIn } = groupWithSlowSpare(undefined, true, { a: 'room-1', b: 'room-1', spare: 'room-2' })
   await repairAfter(0)
   letIn()
   expect(await repairAfter(1_000)).toEqual(['home,b,spare', ''])

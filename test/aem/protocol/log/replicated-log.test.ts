@@ -57,11 +57,9 @@ test('only the current leader extends the delegation, and a node that it names m
   expect(() => apply(OTHER, extend(former))).toThrow(failure('CONTROLLER_SUPERSEDED'))
   expect(() => apply(OUTSIDER, extend(epoch))).toThrow(failure('CONTROLLER_SUPERSEDED'))
   expect(() => apply(OTHER, extend(epoch, []))).toThrow(failure('DENIED'))
-  expect(jobLog.format).toBe(1)
   apply(OTHER, extend(epoch))
   apply(OUTSIDER, { type: 'lead' })
   expect(jobLog.head).toMatchObject({ holder: OUTSIDER, mandate: { ...delegation, extensions: [link] } })
-  expect(jobLog.format).toBe(6)
 })
 
 test('a leader cannot extend a delegation that the submit node has replaced or withdrawn', () => {
@@ -73,7 +71,7 @@ test('a leader cannot extend a delegation that the submit node has replaced or w
   expect(() => apply(OTHER, extend(epoch))).toThrow(failure('DENIED'))
 })
 
-test('the submit node drops only a chain that it has seen, and the log keeps its format in a snapshot', () => {
+test('the submit node drops only a chain that it has seen', () => {
   const { jobLog, apply } = createdLog()
   apply(OTHER, extend(apply(OTHER, { type: 'lead' })))
   const found = { type: 'found', mandate: delegation } as const
@@ -83,7 +81,7 @@ test('the submit node drops only a chain that it has seen, and the log keeps its
   const copy = new ReplicatedJobLog()
   const take = copy.restore()
   for (const chunk of jobLog.snapshot()) take(structuredClone(chunk))
-  expect([copy.head!.mandate, copy.format]).toEqual([delegation, 6])
+  expect(copy.head!.mandate).toEqual(delegation)
 })
 
 test('a replaced leader cannot write', () => {

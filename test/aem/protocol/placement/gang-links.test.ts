@@ -42,7 +42,7 @@ test.each([
   ['the VPN if one is elsewhere', ['av', 'av', 'bv'], 3, 'v1 v2 v3'],
   ['the only site that holds it', ['a', 'b', 'c', 'b', 'a', 'd', 'e', 'f', 'g', 'b'], 3, 'b10 b2 b4'],
   ['a pair among many single machines', [...Array.from({ length: 20 }, () => ''), 'a', 'a'], 2, 'a21 a22'],
-  ['nodes of an older release', ['?', 'a'], 2, undefined],
+  ['nodes that cannot be tested', ['?', 'a'], 2, undefined],
 ])('a gang uses %s', async (_, networks, nodes, hosts) => {
   const { submit, hostsOf } = await gridOn(networks)
   expect(hostsOf(await submit({ nodes }))).toEqual(Array.from({ length: nodes }, () => hosts))

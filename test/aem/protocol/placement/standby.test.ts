@@ -4,7 +4,6 @@ import { planStarts } from '../../../../aem/protocol/scheduling/backfill.ts'
 import { listed } from '../../../../aem/protocol/scheduling/queue-order.ts'
 import { assertInvariants } from '../faults.ts'
 import { JobGrid } from '../job-grid.ts'
-import { SLOW } from '../../../support/long-test.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -45,21 +44,6 @@ test('a gang that cannot be completed soon lets later jobs use its free nodes', 
   const later = grid.submit(grid.ids[0]!, { run: 'exit 0 in 1000', nodes: 2, limits: { time: '10m' } })
   await grid.sim.run(60_000)
   expect([gang, later].map((id) => grid.view(id)?.state)).toEqual(['queued', 'done'])
-})
-
-test('gangs run if half of the nodes ignore the fields that the first release lacks', SLOW, async () => {
-  const grid = await busyGrid(3)
-  for (const service of [...grid.services.values()].slice(0, 8)) {
-    const answer = service.answer.bind(service)
-    service.answer = (from, request) => {
-      const known = Object.entries(request).filter(([name]) => !['isStandby', 'isInTurn'].includes(name))
-      return answer(from, Object.fromEntries(known) as typeof request)
-    }
-  }
-  const ids = grid.ids.map((at, index) => grid.submit(at, { run: 'exit 0 in 5000', nodes: 2 + (index % 5) }))
-  await grid.sim.run(500_000)
-  expect(ids.filter((id) => grid.view(id)?.state !== 'done')).toEqual([])
-  assertInvariants(grid, 3)
 })
 
 test.each([

@@ -10,16 +10,12 @@ import { JobGrid, USER, type GridOptions } from '../job-grid.ts'
 export const BOB = USER
 export const CAROL = USER.replace('user', 'usee')
 
-type Options = Partial<GridOptions> & {
-  /** The number of machines, from the last, that run the first release. */ readonly outdatedCount?: number
-}
-
 /** A job grid with a quota ledger. By default it has three machines with four cores each, and no faults. */
 export class QuotaGrid {
   readonly quotas: SimulatedQuotas = new SimulatedQuotas(() => this.grid.sim)
   readonly grid: JobGrid
 
-  static async start(limits?: QuotaLimits, options: Options = {}): Promise<QuotaGrid> {
+  static async start(limits?: QuotaLimits, options: Partial<GridOptions> = {}): Promise<QuotaGrid> {
     const started = new QuotaGrid(options)
     const { quotas, grid } = started
     const members = new Map(
@@ -31,11 +27,10 @@ export class QuotaGrid {
     return started
   }
 
-  private constructor({ machineCount = 3, outdatedCount = 0, ...options }: Options) {
+  private constructor({ machineCount = 3, ...options }: Partial<GridOptions>) {
     const directory: GroupDirectory = new Map()
     const disksOf = new Map<PeerId, Map<string, MemoryDisk>>()
     const startQuotas: GridOptions['startQuotas'] = (node, env) => {
-      if (!disksOf.has(node.self) && disksOf.size === machineCount - outdatedCount) return undefined
       const disks = disksOf.get(node.self) ?? new Map<string, MemoryDisk>()
       disksOf.set(node.self, disks)
       for (const disk of disks.values()) disk.crash(0)

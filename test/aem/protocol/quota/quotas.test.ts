@@ -111,14 +111,6 @@ describe('cores and GPUs', () => {
     await lab.quotas.change({ handovers: new Map([[CAROL, { heir: BOB } as Handover]]) })
     expect((await lab.quotas.use(BOB)).cores).toBe(3)
   })
-
-  test('a job with a quota does not run on a daemon that cannot enforce it', async () => {
-    const lab = await QuotaGrid.start({ cores: 8 }, { machineCount: 2, outdatedCount: 1 })
-    const id = await lab.submit(3, { array: '1-3', cores: 4 })
-    await lab.wait(30)
-    expect(lab.states(id)).toEqual(['done'])
-    expect(lab.grid.machines.get(lab.grid.ids[1]!)!.started).toEqual([])
-  })
 })
 
 describe("a group's quota", () => {

@@ -7,7 +7,7 @@ const NODES = [
   { Cores: 2, JobCores: 8, Memory: 8 * GIB, Gpus: 0, Site: 'lyon', Dynamic: ['licences'] },
   { Cores: 16, JobCores: 4, Memory: 64 * GIB, Site: 'lyon', ...gpuAttributes(groupGpus([gpu(0), gpu(1, 'A100', 40)])) },
   { Cores: 128, JobCores: 0 },
-].map((attributes, index) => ({ id: `n${index}`, name: '', attributes: { ...attributes, JobFormat: 2 } }))
+].map((attributes, index) => ({ id: `n${index}`, name: '', attributes }))
 
 function misfitOf(fields: object): string | undefined {
   return findMisfit(readDescription({ run: 'true', ...fields }), NODES, { wallMs: 0, rng: seededRng(1) })

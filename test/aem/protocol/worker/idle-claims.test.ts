@@ -41,7 +41,15 @@ class Scene {
   }
 
   wait(turn: number, more: object = {}): JobRequest {
-    return { type: 'wait', jobId: this.id(turn), ...WHOLE_NODE, claim: FALSE_CLAIM, forMs: HOUR_MS, ...more }
+    return {
+      type: 'wait',
+      jobId: this.id(turn),
+      ...WHOLE_NODE,
+      claim: FALSE_CLAIM,
+      forMs: HOUR_MS,
+      chancePercent: 100,
+      ...more,
+    }
   }
 
   hold(turn: number, more: object = {}): JobRequest {

@@ -25,7 +25,7 @@ const SOON = { timeout: 20_000 }
 
 /** What is special about node 1. */
 interface Trait {
-  readonly fault?: 'dies' | 'lies' | 'sleeps' | 'is a release' | 'is a lost leader'
+  readonly fault?: 'dies' | 'lies' | 'sleeps' | 'is a lost leader'
   /** The nodes that know that the policy forbids the job on it. */
   readonly deniedAt?: readonly number[]
   readonly sandboxBytesMax?: number
@@ -76,7 +76,7 @@ async function start(
     if (path === '/folders/offer') return new Response(await service.accept(request, caller))
     const body = JSON.parse(init.body as string)
     if (path === '/folders/read') return new Response(ReadableStream.from(carry(to, await service.relay.read(body))))
-    const batch = await service.serve('job', faultAt(to) === 'is a release' ? { chunks: body.chunks } : body, caller)
+    const batch = await service.serve('job', body, caller)
     batchSizes.push(batch.length)
     return new Response(batch)
   }
@@ -86,7 +86,6 @@ async function start(
     rank: 0,
     state: 'alive',
     attributes: {
-      JobFormat: faultAt(at) === 'is a release' ? 3 : 5,
       ...(trait.kind && { RoostAvailability: `${at === 1 ? trait.kind : 'always'} 99% stated` }),
     },
   }))
@@ -117,8 +116,7 @@ async function start(
       policyOf: (job) => new JobPolicy({ nodes, policy: { denialOn } } as never, subjectOf(job)),
       lending: () => lending as never,
       logGroups: () => ({
-        admit() {},
-        isReadEverywhere: () => true,
+        requireAccepting() {},
         replicasOf: () => replicas,
         mayGive: (peer) => replicas.includes(peer) && replicas.includes(self),
         routeSubmission: async () => ({ leader: leaders.shift() ?? IDS[0]!, isInterim: false }),
@@ -206,17 +204,14 @@ test('a small folder takes one request for each replica', async () => {
   expect([await grid.holders(), grid.requests]).toEqual([[0, 1], ['1/folders/offer']])
 })
 
-test.each(['dies', 'lies', 'sleeps', 'is a release'] as const)(
-  'the chain goes around a node that %s',
-  async (fault) => {
-    const grid = await start(4, { fault })
-    await grid.send()
-    expect((await grid.holders()).length).toBeGreaterThan(2)
-    await expect.poll(grid.holders, SOON).toEqual(fault === 'sleeps' ? [0, 2, 3] : [0, 1, 2, 3])
-    expect(grid.sentMib()[2]).toBe(3)
-    expect(grid.requests.includes('1/folders/offer')).toBe(fault !== 'is a release')
-  },
-)
+test.each(['dies', 'lies', 'sleeps'] as const)('the chain goes around a node that %s', async (fault) => {
+  const grid = await start(4, { fault })
+  await grid.send()
+  expect((await grid.holders()).length).toBeGreaterThan(2)
+  await expect.poll(grid.holders, SOON).toEqual(fault === 'sleeps' ? [0, 2, 3] : [0, 1, 2, 3])
+  expect(grid.sentMib()[2]).toBe(3)
+  expect(grid.requests).toContain('1/folders/offer')
+})
 
 test.each<[string, Trait, number[]]>([
   ['a majority of servers', { kind: 'always', worker: 1 }, [0, 1]],
@@ -243,13 +238,6 @@ test('workers fetch from each other', async () => {
   await grid.send()
   await Promise.all([1, 2, 3, 4].map((at) => grid.stage(at)))
   expect(grid.sentMib().toSorted()).toEqual([0, 3, 3, 3, 3])
-})
-
-test('a worker fetches from a release', async () => {
-  const grid = await start(2, { fault: 'is a release' })
-  await grid.send()
-  await grid.stage(2, 1)
-  expect(await grid.holders()).toEqual([0, 1, 2])
 })
 
 test.each<[string, Trait, object, number[]]>([

@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { JOB_FORMAT_ATTRIBUTE } from '../../../../aem/protocol/index.ts'
 import {
   ANY_JOB_KEY,
   BACKLOG_COUNT_MAX,
@@ -15,11 +14,10 @@ function publisherOf(
   const runtime = { nowMs: 0, wallMs: 60_000 }
   const directory = { announceUser: async () => {}, publishJob, providers }
   const agent = { views: () => views, view: (id: string) => views.find((view) => view.id === id), leaderships: [] }
-  const peers: object[] = []
-  const host = { nodes: { list: () => peers }, self: 'self', directory, runtime, log: { debug: () => {} } }
+  const host = { self: 'self', directory, runtime, log: { debug: () => {} } }
   const records = new DirectoryPublisher(host as never, agent as never, 0)
   onTestFinished(() => records.stop())
-  return { records, peers, keys, publishJob, runtime }
+  return { records, keys, publishJob, runtime }
 }
 
 test('a burst of jobs shares one record at once, and later one per bucket, unfinished jobs first', async () => {
@@ -45,14 +43,6 @@ test('a long queue is published a few records at a time, which do not delay a ru
   expect([keys.size, publishJob.mock.calls.length]).toEqual([queued.length + 2, queued.length + 1])
 })
 
-test('an older daemon, which reads only signed records, gets them all at once', async () => {
-  const queued = Array.from({ length: 25 }, (_, index) => ({ id: `${index + 10}`, state: 'queued' }))
-  const { records, publishJob, peers } = publisherOf(queued)
-  peers.push({ state: 'alive', attributes: { [JOB_FORMAT_ATTRIBUTE]: 4 } })
-  await records.refresh()
-  expect(publishJob).toHaveBeenCalledTimes(queued.length)
-})
-
 test('a failed publication is retried only after a delay', async () => {
   const { records, publishJob, runtime } = publisherOf([{ id: 'a', state: 'running', submittedAtMs: 0 }])
   publishJob.mockRejectedValue(new Error('unreachable'))
@@ -64,15 +54,12 @@ test('a failed publication is retried only after a delay', async () => {
   expect(publishJob).toHaveBeenCalledTimes(2)
 })
 
-test('only long-running jobs get a signed record, unless an older daemon is up', async () => {
-  const { records, publishJob, peers } = publisherOf([
+test('only long-running jobs get a signed record', async () => {
+  const { records, publishJob } = publisherOf([
     { id: 'over', state: 'done', submittedAtMs: 0 },
     { id: 'new', state: 'running', submittedAtMs: 59_000 },
     { id: 'lasting', state: 'running', submittedAtMs: 0 },
   ])
   await records.refresh()
   expect(publishJob.mock.calls.map(([{ jobId }]) => jobId)).toEqual(['lasting'])
-  peers.push({ state: 'alive', attributes: { [JOB_FORMAT_ATTRIBUTE]: 4 } })
-  await records.refresh()
-  expect(publishJob.mock.calls.map(([{ jobId }]) => jobId)).toEqual(['lasting', 'new', 'over'])
 })

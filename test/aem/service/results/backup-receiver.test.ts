@@ -10,15 +10,14 @@ import { temporaryDirectory } from '../../execution/fixture.ts'
 const [unitId, receipt] = [`${'a'.repeat(26)}.1.0`, new Uint8Array(64)]
 const openStore = () => new BackupStore(temporaryDirectory(), { bytesMax: 1024 ** 2, keepMs: 1_000, wallMs: () => 0 })
 
-test('a damaged batch is refused, and one without checksums is stored', async () => {
+test('a damaged batch is refused, and an intact one is stored', async () => {
   const store = openStore()
   const part = { unitId, receipt, totalBytes: 2, offset: 0, data: Buffer.from('hi') }
-  const put = (fields: object) =>
+  const put = (fields: { crc: number }) =>
     new BackupReceiver({ store } as never).put('A', { keepMs: 1_000, parts: [{ ...part, ...fields }] })
   await expect(put({ crc: crc32('ho') })).rejects.toMatchObject({ code: 'TRANSFER_FAILED' })
   expect(await store.get('A', unitId)).toBeUndefined()
   await put({ crc: crc32('hi') })
-  await put({})
   expect(await store.get('A', unitId)).toMatchObject({ bytes: 2 })
 })
 
@@ -50,7 +49,14 @@ test('output continues from the worker where its backup broke off', async () => 
 test('a batch of small backups is acknowledged only after one flush of them all', async () => {
   const [store, unitIds] = [openStore(), [unitId, unitId.replace(/0$/, '1')]]
   const sync = vi.spyOn(store, 'sync').mockRejectedValue(new Error('EIO'))
-  const parts = unitIds.map((id) => ({ unitId: id, receipt, totalBytes: 2, offset: 0, data: Buffer.from('hi') }))
+  const parts = unitIds.map((id) => ({
+    unitId: id,
+    receipt,
+    totalBytes: 2,
+    offset: 0,
+    data: Buffer.from('hi'),
+    crc: crc32('hi'),
+  }))
   await expect(new BackupReceiver({ store } as never).put('A', { keepMs: 1_000, parts })).rejects.toThrow('EIO')
   expect(sync.mock.calls).toEqual([['A', unitIds]])
 })

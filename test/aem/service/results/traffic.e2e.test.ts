@@ -18,18 +18,16 @@ const NOISE = createHash('shake128', { outputLength: 8_000_000 }).digest()
 const HASH = sha256Of(NOISE)
 
 /** Starts a job on the only worker of three nodes. The job can read `$NOISE`, and `gate` blocks it until `open`. */
-async function start(command: string, { settings = {}, stage = {}, format = 5 } = {}) {
+async function start(command: string, { settings = {}, stage = {} } = {}) {
   const [grid, directory] = [new Grid(), temporaryDirectory()]
   grid.settings = settings
   const worker = await grid.add(0)
   grid.settings = { cores: 0 }
   const [origin, third] = [await grid.add(1), await grid.add(2)]
-  for (const node of [worker, origin, third]) node.attributes = { JobFormat: format }
   const link = { sentBytes: 0, paths: [] as string[], onBackupData: async (): Promise<void> => {} }
   grid.intercept = async (from, request, send) => {
     const { pathname } = new URL(request.url)
     link.paths.push(pathname)
-    if (format < 5) request.headers.delete('accept')
     if (from === worker) {
       const { length } = await request.clone().bytes()
       link.sentBytes += length
@@ -89,10 +87,9 @@ test('a result leaves its worker once, compressed, and outlives it', async () =>
 
 test('a result does not travel back to the worker that wrote it', async () => {
   const [grid, directory] = [new Grid(), temporaryDirectory()]
-  const worker = await grid.add(0)
+  await grid.add(0)
   grid.settings = { cores: 0 }
   const origin = await grid.add(1)
-  for (const node of [worker, origin]) node.attributes = { JobFormat: 5 }
   let movedBytes = 0
   grid.intercept = async (_from, request, send) => {
     if (!request.url.includes('/folder')) return send(request)
@@ -131,7 +128,7 @@ test.each([
   'output travels $copies time(s) to a paused reader at $at, which is up $kind',
   async ({ at, kind, holders, copies }) => {
     const job = await start('cat $NOISE; gate')
-    job[at].attributes = { JobFormat: 5, ...availabilityAttributes({ kind, share: 1, isStated: true }) }
+    job[at].attributes = availabilityAttributes({ kind, share: 1, isStated: true })
     const output = job.output(job[at])
     const first = await take(output, NOISE.length / 2)
     job.open()
@@ -216,7 +213,7 @@ test('a reader of files continues from the worker if the backup breaks off', asy
 
 test('the submit node gets the backup if the follower goes away halfway', async () => {
   const job = await start('echo hi; gate; cp $NOISE a')
-  job.third.attributes = { JobFormat: 5, ...availabilityAttributes({ kind: 'always', share: 1, isStated: true }) }
+  job.third.attributes = availabilityAttributes({ kind: 'always', share: 1, isStated: true })
   await take(job.output(job.third), 3)
   job.link.onBackupData = async () => {
     if (job.sent() > 0.5 && job.third.isAlive) await job.grid.remove(job.third)
@@ -225,11 +222,4 @@ test('the submit node gets the backup if the follower goes away halfway', async 
   await job.end()
   await job.grid.remove(job.worker)
   expect([job.holders(), await job.fetch(job.origin, 'a')]).toEqual([[true, true], [HASH]])
-})
-
-test('nodes of an older format get plain bytes', async () => {
-  const job = await start('tee a <$NOISE', { format: 3 })
-  await job.end()
-  expect([sha256Of(await collect(job.output(job.origin))), ...(await job.fetch(job.origin, 'a'))]).toEqual([HASH, HASH])
-  expect(new Set(job.link.paths.filter((path) => path.includes('backups')))).toEqual(new Set(['/aem/result-backups']))
 })

@@ -59,7 +59,7 @@ async function start() {
       log: quiet,
       lending: { limits: self === 'a' ? offer : {} },
       nodes: {
-        get: (id: string) => ({ state: grid.away.has(id) ? 'dead' : 'alive', attributes: { JobFormat: 5 } }),
+        get: (id: string) => ({ state: grid.away.has(id) ? 'dead' : 'alive' }),
         watch: () => () => {},
       },
       groups: { recovery: { isGivenUp: (id: string) => grid.leaving.has(id) } },
@@ -84,7 +84,7 @@ async function start() {
           directoryOf: () => first.directory,
         },
         controllers: { ask },
-        folders: { relay, chunking: async () => 'content-defined' },
+        folders: { relay },
         view: () => (grid.members.includes(self) ? job : undefined),
         membersOf: () => grid.members,
         lookUp: async () => ({ job, controller: grid.members[0]! }),

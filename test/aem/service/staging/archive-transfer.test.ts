@@ -34,7 +34,6 @@ async function replicate(fault: string) {
 
   async function ask(from: number, to: number, path: string, init?: RequestInit): Promise<Response> {
     const request = new Request(`http://peer${path}`, init)
-    if (from === 1 && fault === 'is a release') request.headers.delete('accept')
     if (from === 2 && to === 1 && fault === 'is silent') await once(init!.signal!, 'abort')
     if (from === 2 && to === 1 && fault === 'has other data')
       return encodeArchive(new Response(Buffer.alloc(bytes)), request.headers.get('accept')!)
@@ -50,7 +49,7 @@ async function replicate(fault: string) {
     self: IDS[0],
     controllers: controllersOf(0),
     launcher: { directoryOf: () => directory, orderOf: () => ({ jobId }), suspend() {}, resume() {} },
-    canRelay: (node: string) => node !== IDS[1] || fault !== 'is a release',
+    canRelay: () => true,
   } as never)
   const stores = IDS.map((_, at) => new CheckpointFiles(folderWith({}), at === 1 && fault === 'is full' ? 0 : Infinity))
   const view = () => ({ description: {}, units: [{ node: IDS[0], unitId, state: 'running' }] })
@@ -78,7 +77,6 @@ test.each([
   ['dies', 1],
   ['damages a block', 1],
   ['is full', 1],
-  ['is a release', 3],
   ['is silent', 3],
   ['has other data', 3],
 ])('if the first replica %s, the worker sends the others what they lack', async (fault, mibMax) => {
