@@ -64,9 +64,6 @@ export type { FindEvent, FindQuery, WatchEvent } from './node/client/index.ts'
 export type { SqlResult, MetricEvent, MetricHistory } from './plugins/monitor/index.ts'
 export type { SignedStatement } from './overlay/contract/index.ts'
 
-/** @deprecated Use `FindEvent`. */
-export type FindNews = FindEvent
-
 export interface ConnectOptions {
   /** The daemon's data directory. This and `userDir` default to the configured directories. */
   readonly dataDir?: string
@@ -217,12 +214,11 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
       const submitNode = (): Promise<string> =>
         (chosen ??= fetchStatus(fetch).then((status) => fetchSubmitNode(fetch, status)))
       const resumesJobs = async (): Promise<boolean> => settings.resume === true
-      const { warnings, ...reply } = await submitJob(
+      const { id, warnings } = await submitJob(
         { ...context, submitNode, resumesJobs, stateDir: stateDirOf(process.env, selected) },
         { raw: description, directory, yes, fresh, volumes, secrets },
       )
-      // The first release returned the reply, so the handle has its fields.
-      return Object.assign(new JobHandle(api, reply.id, { warnings }), reply)
+      return new JobHandle(api, id, { warnings })
     },
     wish: async (what, id, more = {}) => {
       if (byToken) return api.json(`/aem/jobs/${id}/${what}`, { body: more })

@@ -1,5 +1,5 @@
 import type { OpenAPIHono } from '@hono/zod-openapi'
-import { Hono, type Handler, type MiddlewareHandler } from 'hono'
+import { Hono, type MiddlewareHandler } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
 import { rulesOf } from '../../lib/http/routes/index.ts'
 import type { Caller, Log, RouteBindings, RunningPlugin } from '../../overlay/contract/index.ts'
@@ -135,11 +135,9 @@ export function createSurface({
     return new Response(text, { headers: { 'content-type': contentType } })
   })
   app.route('/', described)
-  const forward: Handler<RouteBindings, '/:plugin/*'> = (context) =>
-    toPlugin(context.req.raw, context.req.param('plugin'), context.env, { plugins, log, requireRole })
-  app.all('/:plugin/*', forward)
-  const pluginsOnly = new Hono<RouteBindings>().onError((error) => errorResponse(error, log))
-  pluginsOnly.use(limit).all('/:plugin/*', forward)
+  app.all('/:plugin/*', (context) =>
+    toPlugin(context.req.raw, context.req.param('plugin'), context.env, { plugins, log, requireRole }),
+  )
   const ownNames = new Set(app.routes.map(({ path }) => path.split('/')[1]))
   return async (request, caller, chunks) => {
     try {
@@ -148,15 +146,12 @@ export function createSurface({
       const [, , name = ''] = HEAD.exec(request.url) ?? []
       if (isShort(request) && !ownNames.has(name) && plugins.running(name))
         return await toPlugin(request, name, bindings, { plugins, log, requireRole })
-      return await (LATER_PATHS.has(name) && plugins.running(name) ? pluginsOnly : app).fetch(request, bindings)
+      return await app.fetch(request, bindings)
     } catch (error) {
       return errorResponse(error, log)
     }
   }
 }
-
-/** Top-level paths that the first release lacks. A plugin with one of these names keeps its routes. */
-const LATER_PATHS: ReadonlySet<string> = new Set(['console', 'glue2', 'machine-attributes', 'machines'])
 
 /** Captures a URL's origin and first path segment. */
 const HEAD = /^(\w+:\/\/[^/]*)\/([^/?#]*)\/?/

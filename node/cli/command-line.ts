@@ -1,5 +1,4 @@
 import type { Command, CommanderError } from 'commander'
-import type { Plugin } from '../../overlay/contract/index.ts'
 import { ERROR_CODES, EXIT, RoostError } from '../../overlay/index.ts'
 import { printableJson } from '../../lib/terminal/index.ts'
 import { childOf, moveUnderNouns, nounOf, NOUNS, wordsOf } from './command-tree.ts'
@@ -7,14 +6,7 @@ import { fromCommander, QuietExit, reportFailure } from './failure.ts'
 import { scanGlobals, type Globals, type Scan } from './globals.ts'
 import { groupByTask } from './help-groups.ts'
 import { withNames } from './named-keys.ts'
-import {
-  addAllPluginCommands,
-  addPluginCommands,
-  addPluginSummaries,
-  LATER_COMMANDS,
-  packageProviding,
-  registerPlugin,
-} from './plugin-commands.ts'
+import { addAllPluginCommands, addPluginCommands, addPluginSummaries } from './plugin-commands.ts'
 import { createProgram } from './program.ts'
 import { createSession, type CommandLineHost, type Session } from './session.ts'
 import { Warnings } from './warnings.ts'
@@ -31,12 +23,11 @@ export async function runCommandLine(args: readonly string[], host: CommandLineH
   let status: number = EXIT.ok
   let session: Session | undefined
   try {
-    const plugin = await findOverridingPackage(args, host)
-    const scan = scanGlobals(args, { isPackageCommand: plugin !== undefined })
+    const scan = scanGlobals(args)
     globals = scan.globals
     if (scan.word === 'sim') return await host.runSimulator(args.toSpliced(args.indexOf('sim'), 1))
     session = createSession(host, globals, warnings, scan.rest)
-    await run(args, scan, session, plugin)
+    await run(args, scan, session)
   } catch (error) {
     if (session && !globals.json && error instanceof RoostError && !ABOUT_IDS.has(error.code))
       error.message = await withNames(error.message, session)
@@ -48,14 +39,7 @@ export async function runCommandLine(args: readonly string[], host: CommandLineH
   return status
 }
 
-/** Returns the plugin package that provides the command, if its name or its `--context` flag is also built in. */
-async function findOverridingPackage(args: readonly string[], host: CommandLineHost): Promise<Plugin | undefined> {
-  const { word = '', rest, globals } = scanGlobals(args, { isPackageCommand: true })
-  const mayClash = LATER_COMMANDS.has(word) || rest.some((arg) => /^--context(=|$)/.test(arg))
-  return mayClash ? packageProviding(word, createSession(host, globals)) : undefined
-}
-
-async function run(args: readonly string[], scan: Scan, session: Session, plugin?: Plugin): Promise<void> {
+async function run(args: readonly string[], scan: Scan, session: Session): Promise<void> {
   const { word, rest } = scan
   const isHelp = scan.words[0] === 'help'
   const words = scan.words.slice(isHelp ? 1 : 0)
@@ -66,15 +50,13 @@ async function run(args: readonly string[], scan: Scan, session: Session, plugin
     await (showsAll ? addAllPluginCommands : addPluginSummaries)(program, session)
     groupByTask(program, { showsAll })
     if (isHelp || showsAll || args.length === 0) return program.outputHelp()
-  } else if (plugin) await registerPlugin(program, session, { plugin, isPackage: true }, word)
-  else await addCommandsFor(words, program, session)
+  } else await addCommandsFor(words, program, session)
 
   const { command, next } = invokedCommand(program, words)
   if (isHelp && next !== undefined) throw await explainUnknown(session, command, next)
   if (isHelp) return command.outputHelp()
-  if (plugin) presetGlobals(program, session.globals)
   try {
-    await program.parseAsync(plugin ? rest : args, { from: 'user' })
+    await program.parseAsync(args, { from: 'user' })
   } catch (error) {
     const path = wordsOf(command).join(' ')
     if (!isCommanderError(error)) throw withHelpOf(path, withFlagName(command, error))
@@ -98,12 +80,6 @@ async function addCommandsFor(
   if (nounOf(next) === word) await addPluginCommands(program, session, next)
   // The noun's own help is still useful if the settings are invalid.
   else await addAllPluginCommands(program, session).catch(() => {})
-}
-
-/** Sets the global flags directly, and makes Commander leave `--context` to the command. */
-function presetGlobals(program: Command, globals: Globals): void {
-  Object.assign(program, { options: program.options.filter(({ long }) => long !== '--context') })
-  for (const [name, value] of Object.entries(globals)) if (value) program.setOptionValue(name, value)
 }
 
 /** Returns the error for an unknown command, with suggestions from all the commands that can be loaded. */

@@ -26,7 +26,7 @@ export const NOUNS: Readonly<Record<string, readonly string[]>> = {
   dev: ['expr'],
 }
 
-/** The help section of the commands of plugin packages. They keep their place, whatever their names. */
+/** The help section of the commands of plugin packages. */
 export const PACKAGE_COMMANDS = 'Plugin commands:'
 
 /** A command and the words that follow `roost` to invoke it. */
@@ -43,8 +43,7 @@ export function nounOf(name: string): string | undefined {
 export function moveUnderNouns(program: Command, typed?: string): void {
   for (const [name, children] of Object.entries(NOUNS))
     for (const command of program.commands.filter((one) => children.includes(one.name())))
-      if (command.parent === program && command.helpGroup() !== PACKAGE_COMMANDS)
-        childOf(program, name)?.addCommand(command)
+      if (command.parent === program) childOf(program, name)?.addCommand(command)
   const commands = program.commands.filter((command) => command.parent === program || command.name() === typed)
   Object.assign(program, { commands })
 }

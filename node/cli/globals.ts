@@ -25,7 +25,7 @@ const WITH_VALUE = ['--data', '--config', '--context'] as const
  * Extracts the global flags and the command name before full parsing, because they decide which plugin to load and how
  * to print errors. Stops at `--`. Throws `USAGE` if a flag has no value.
  */
-export function scanGlobals(args: readonly string[], { isPackageCommand = false } = {}): Scan {
+export function scanGlobals(args: readonly string[]): Scan {
   const values: { data?: string; config?: string; context?: string } = {}
   let json = false
   let verbose = false
@@ -38,8 +38,7 @@ export function scanGlobals(args: readonly string[], { isPackageCommand = false 
       break
     }
     const flag = WITH_VALUE.find((name) => arg === name || arg.startsWith(`${name}=`))
-    // The first release has no global `--context`, so a plugin package's command may have its own.
-    if (flag && !(flag === '--context' && isPackageCommand && words.length > 0)) {
+    if (flag) {
       const value = arg === flag ? args[++index] : arg.slice(flag.length + 1)
       if (!value) throw new RoostError('USAGE', `${flag} needs a ${flag === '--context' ? 'name' : 'path'}`)
       values[flag.slice(2) as keyof typeof values] = value

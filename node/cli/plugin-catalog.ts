@@ -13,9 +13,7 @@ export function pluginCatalog(builtIn: BuiltInPlugins): PluginCatalog {
       const { loadPlugin } = await import('../host/index.ts')
       const searchDirs = dataDir === undefined ? [] : [dataDir, process.cwd()]
       // The daemon reports a plugin that fails to load.
-      const plugin = await loadPlugin(name, { builtIn, searchDirs, isConfigured: dataDir !== undefined }).catch(
-        () => undefined,
-      )
+      const plugin = await loadPlugin(name, { builtIn, searchDirs }).catch(() => undefined)
       return plugin?.settings
     },
   }

@@ -3,7 +3,7 @@ export type { DaemonSettings, SensorOptions } from './daemon-settings.ts'
 export { parseLabel } from './label.ts'
 export type { PluginCatalog } from './plugin-catalog.ts'
 export type { Environment } from './paths.ts'
-export { findOwnSetting, loadSettings, requireValidPlugins, UNCONFIGURED, type Settings } from './settings.ts'
+export { findOwnSetting, loadSettings, requireValidPlugins, type Settings } from './settings.ts'
 export { SETTING_KEYS, type SettingKey, type SettingTexts } from './keys.ts'
 export {
   changeContexts,

@@ -217,13 +217,10 @@ function convert(key: SettingKey, text: string, warn?: Warn): unknown {
   }
 }
 
-/** The settings of a built-in plugin that no configuration file names. */
-export const UNCONFIGURED: Readonly<Record<string, unknown>> = Object.freeze({})
-
 function pluginsOf(layers: readonly Layer[], builtIn: readonly string[]): Settings['plugins'] {
   const chosen = mergeByName<Record<string, unknown> | false | null>([
     ...layers.map((layer) => layer.plugins),
-    Object.fromEntries(builtIn.map((name) => [name, UNCONFIGURED])),
+    Object.fromEntries(builtIn.map((name) => [name, {}])),
   ])
   return Object.fromEntries(
     Object.entries(chosen)

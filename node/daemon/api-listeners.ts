@@ -31,8 +31,7 @@ export interface ApiListeners {
 export async function openApiListeners(
   surface: Surface,
   parts: {
-    /** Absent if a plugin has the plain API's prefix as its name. */
-    plain: Surface | undefined
+    plain: Surface
     data: DataDirectory
     network: Network
     intake: Intake
@@ -48,7 +47,7 @@ export async function openApiListeners(
   const listener = (admit: Admit): NodeListener => intake.guard(nodeListener(surface, admit, log))
   // The plain API signs with the user's key, so only the user's own listeners serve it.
   const ownListener: typeof listener = (admit) =>
-    plain ? withPlainApi(listener(admit), intake.guard(nodeListener(plain, admit, log))) : listener(admit)
+    withPlainApi(listener(admit), intake.guard(nodeListener(plain, admit, log)))
   const token = randomBytes(32).toString('base64url')
   await writeFileAtomic(data.file(TOKEN_NAME), `${token}\n`, { mode: 0o600 })
   const bearer = bearerCaller(token, tokens)

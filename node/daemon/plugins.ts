@@ -1,7 +1,6 @@
 import type { Plugin } from '../../overlay/contract/index.ts'
 import type { Attributes } from '../../overlay/index.ts'
-import { UNCONFIGURED } from '../config/index.ts'
-import { isDisplaced, loadPlugin, PluginHost, type BuiltInPlugins } from '../host/index.ts'
+import { loadPlugin, PluginHost, type BuiltInPlugins } from '../host/index.ts'
 import type { DaemonOptions } from './options.ts'
 import { leaseHost, type PluginHostingDependencies } from './plugin-hosting.ts'
 
@@ -10,19 +9,16 @@ export async function startPlugins(
   configured: DaemonOptions['plugins'],
   { builtInPlugins, hosting }: { builtInPlugins: BuiltInPlugins; hosting: PluginHostingDependencies },
 ): Promise<PluginHost> {
-  const loaded: { readonly name: string; readonly plugin: Plugin }[] = []
+  const settings = new Map<Plugin, DaemonOptions['plugins'][string]>()
   const unloadable = new Map<string, unknown>()
   for (const [name, config] of Object.entries(configured)) {
     const searchDirs = [hosting.dataDir, process.cwd()]
-    const isConfigured = config !== UNCONFIGURED
     try {
-      loaded.push({ name, plugin: await loadPlugin(name, { builtIn: builtInPlugins, searchDirs, isConfigured }) })
+      settings.set(await loadPlugin(name, { builtIn: builtInPlugins, searchDirs }), config)
     } catch (thrown) {
       unloadable.set(name, thrown)
     }
   }
-  const chosen = loaded.filter(({ name }) => !isDisplaced(name, loaded))
-  const settings = new Map(chosen.map(({ name, plugin }) => [plugin, configured[name]]))
   const host = new PluginHost({
     makeHost: (plugin, service) => leaseHost(plugin, { ...hosting, service, config: settings.get(plugin) ?? {} }),
     log: hosting.log,

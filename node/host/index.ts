@@ -1,2 +1,2 @@
-export { isDisplaced, isInstalled, LATER_PLUGINS, loadPlugin, type BuiltInPlugins } from './load.ts'
+export { isInstalled, loadPlugin, type BuiltInPlugins } from './load.ts'
 export { PluginHost, type HostLease, type MakeHost } from './plugin-host.ts'

@@ -8,17 +8,6 @@ import { asRoostError, RoostError } from '../../overlay/index.ts'
 /** Loaders for the built-in plugins, by name. */
 export type BuiltInPlugins = Readonly<Record<string, () => Promise<Plugin>>>
 
-/** The built-in plugins that the first release lacks. A configured package that uses one of these names keeps it. */
-export const LATER_PLUGINS: ReadonlySet<string> = new Set(['monitor', 'shared', 'fleet'])
-
-/** Returns whether the built-in plugin `name` gives way to one of the plugins, which are listed by configured name. */
-export function isDisplaced(
-  name: string,
-  loaded: readonly { readonly name: string; readonly plugin?: Plugin }[],
-): boolean {
-  return LATER_PLUGINS.has(name) && loaded.some((other) => other.name !== name && other.plugin?.name === name)
-}
-
 /**
  * Loads a built-in plugin, a package, or the file or folder at an absolute path. Packages are resolved from roost's
  * installation, then from `searchDirs`. Rejects with `PLUGIN_FAILED` if it is missing, fails to load or exports no
@@ -26,13 +15,10 @@ export function isDisplaced(
  */
 export async function loadPlugin(
   name: string,
-  options: { builtIn: BuiltInPlugins; searchDirs: readonly string[]; isConfigured?: boolean },
+  options: { builtIn: BuiltInPlugins; searchDirs: readonly string[] },
 ): Promise<Plugin> {
   const builtIn = Object.hasOwn(options.builtIn, name) ? options.builtIn[name] : undefined
-  if (!builtIn) return loadPackage(name, options.searchDirs)
-  if (!options.isConfigured || !LATER_PLUGINS.has(name)) return builtIn()
-  // The settings may be meant for the built-in plugin, so they must not run code from the current directory.
-  return loadPackage(name, options.searchDirs.slice(0, 1)).catch(builtIn)
+  return builtIn ? builtIn() : loadPackage(name, options.searchDirs)
 }
 
 /** Checks whether `loadPlugin` would find a package, without running its code. */

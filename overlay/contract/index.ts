@@ -41,8 +41,6 @@ export type {
   AskOptions,
   ChangeOptions,
   DefinedValue,
-  /** @deprecated Use `DefinedValue`. */
-  DefinedValue as Given,
   GroupAsker,
   Groups,
   GroupState,

@@ -38,7 +38,7 @@ export async function openApi(parts: Administered, cleanups: AsyncDisposableStac
     : surface
   const plain = plainSurface(exposed, { ...dependencies, options, node: network.self, fingerprint: vo.fingerprint })
   const listeners = await openApiListeners(exposed, {
-    plain: plugins.running('v1') ? undefined : plain,
+    plain,
     data,
     network,
     intake,

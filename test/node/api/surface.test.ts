@@ -89,13 +89,6 @@ describe('the HTTP API', () => {
     expect(await ask('/toy/things/7?q=a%20b')).toEqual({ status: 200, body: { id: '7', q: 'a b', via: 'socket' } })
   })
 
-  test('leaves a plugin the paths that have since become built in, within the same size limit', async () => {
-    running['machines'] = running['toy']!
-    expect(await ask('/machines/broken')).toMatchObject({ body: { error: { message: 'not now' } } })
-    const large = { method: 'POST', headers: { 'content-length': String(2 ** 30) }, body: '{}' }
-    expect(await ask('/machines/broken', large)).toMatchObject({ body: { error: { code: 'MESSAGE_TOO_LARGE' } } })
-  })
-
   test('gives every error a code, a message and a hint', async () => {
     const conflict = await ask('/toy/broken')
     expect(conflict).toMatchObject({ status: 409, body: { error: { code: 'CONFLICT', message: 'not now' } } })
