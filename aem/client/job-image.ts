@@ -37,11 +37,11 @@ export async function withPinnedImage(
   return { ...job, raw, registryLogin: login }
 }
 
-/** Returns the condition for nodes that run one of these OCI architectures. Older nodes do not report `ArmBits`. */
+/** Returns the condition for nodes that run one of these OCI architectures. */
 export function architectureCondition(architectures: readonly string[]): string {
   const conditions = architectures.map((one) => {
     const name = NODE_ARCHITECTURES.get(one) ?? 'other'
-    return name === 'arm' ? `(Arch == "arm" && ArmBits =!= ${one === 'arm' ? 64 : 32})` : `Arch == "${name}"`
+    return name === 'arm' ? `(Arch == "arm" && ArmBits == ${one === 'arm' ? 32 : 64})` : `Arch == "${name}"`
   })
   return [...new Set(conditions)].join(' || ')
 }

@@ -52,15 +52,7 @@ async function sendRevision(context: CommandContext, name: string, request: Upda
       hint: 'see its owner with `roost show JOB`',
     })
   const changes = { ...(earlier as JobChanges | undefined), ...readChanges(request, description.limits.timeMs) }
-  try {
-    return await sendJobAction(context, 'update', { id, revision: (description.revision ?? 0) + 1, changes })
-  } catch (cause) {
-    if (asRoostError(cause).code !== 'ROUTE_NOT_FOUND') throw cause
-    throw new RoostError('JOB_FIELD_UNSUPPORTED', `cannot update job ${shortId(id)}: a daemon is an older version`, {
-      cause,
-      hint: "upgrade and restart roost on this node and on the job's controller, which `roost show JOB` names",
-    })
-  }
+  return sendJobAction(context, 'update', { id, revision: (description.revision ?? 0) + 1, changes })
 }
 
 function readChanges(

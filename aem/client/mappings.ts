@@ -6,7 +6,7 @@ import { requestJson } from './job-api.ts'
 
 type Context = Pick<CommandContext, 'fetch' | 'pluginSettings'>
 
-/** The errors of a daemon that is stopped, older, or closed to the caller. The configuration files apply then. */
+/** The errors of a daemon that is stopped, closed to the caller or without this plugin. The local files apply then. */
 const UNAVAILABLE = ['DAEMON_UNREACHABLE', 'NOT_MEMBER', 'ROUTE_NOT_FOUND', 'DENIED']
 
 /** Reads a job. If the result could depend on the site's mappings, fetches them and reads it again. */

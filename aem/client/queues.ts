@@ -1,16 +1,11 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { asRoostError, requireQueue, type NamedQueue, type Plain } from '../../overlay/index.ts'
+import { requireQueue, type NamedQueue, type Plain } from '../../overlay/index.ts'
 import { applyQueue, readDescription, type JobFields } from '../protocol/index.ts'
 import { requestJson } from './job-api.ts'
 
-/** Fetches the named queues. An older daemon has none. */
+/** Fetches the named queues. */
 export async function fetchQueues(context: Pick<CommandContext, 'fetch'>): Promise<readonly NamedQueue[]> {
-  try {
-    return (await requestJson<{ queues: NamedQueue[] }>(context, '/queues')).queues
-  } catch (thrown) {
-    if (asRoostError(thrown).code === 'ROUTE_NOT_FOUND') return []
-    throw thrown
-  }
+  return (await requestJson<{ queues: NamedQueue[] }>(context, '/queues')).queues
 }
 
 /** Adds the current condition and defaults of the queue that a job names, if any. */

@@ -24,7 +24,6 @@ import {
   GRANT_ACTION,
   grantBodyOf,
   SERVE_ACTION,
-  startsWithAssignment,
   type InputFile,
   type JobDescription,
   type JobFields,
@@ -84,8 +83,7 @@ export async function submitDescription(
 /** Signs and sends a job with its input files and volume grants. Both the CLI and the client library submit through this. */
 async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'>): Promise<SubmittedJob> {
   const warn = (text: string): void => context.output?.progress(text, 'warning')
-  const resolved = await withAccessList(context, await withQueue(context, given.raw))
-  const job = { ...given, raw: withSafeName(resolved) }
+  const job = { ...given, raw: await withAccessList(context, await withQueue(context, given.raw)) }
   const description = readDescription(job.raw)
   const { container, envFrom } = description
   refuseChild(description)
@@ -108,12 +106,6 @@ async function submitJob(context: SubmitContext, given: Omit<Submittable, 'kind'
   if (envFrom === undefined || envFrom.sha256 !== undefined) return sendJob(context, pinned)
   const { withEnvironmentFiles } = await import('./job-environment.ts')
   return withEnvironmentFiles(pinned, envFrom, context.output, (complete) => sendJob(context, complete))
-}
-
-/** Spells out the default name if an older daemon, which derives its own, would put a variable's value in it. */
-export function withSafeName(raw: Plain): Plain {
-  const { name, run } = readDescription(raw)
-  return startsWithAssignment(run) ? { ...(raw as JobFields), name } : raw
 }
 
 /** Throws for the description of a child. Another machine wrote it, and it could name any local file or secret. */

@@ -50,11 +50,7 @@ export class Attachment {
   }
 
   handleEvent(id: string, event: JobEvent): void {
-    if (event.type === 'retrying') {
-      this.close()
-      // Only an older controller restarts such a job.
-      if (this.#hasReadInput) this.#failure.resolve(`${event.reason}; its input cannot be replayed for another attempt`)
-    }
+    if (event.type === 'retrying') this.close()
     if (event.type === 'unit-exited' && event.unit === 0) this.close()
     if (event.type !== 'unit-started' || event.unit !== 0 || this.#hasReadInput) return
     this.close()

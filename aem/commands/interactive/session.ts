@@ -24,8 +24,6 @@ export type OutputSink = (stream: OutputStream, bytes: Uint8Array) => unknown
 export const SESSIONS_COUNT_MAX = 30
 /** The most input in one request. In base64, it stays within the route's limit. */
 const INPUT_BYTES_MAX = 768 * 1024
-/** The command of a request for a service. Only a node that does not know services runs it. */
-const OUTDATED = ['/bin/sh', '-c', `echo "the job's node needs a newer version of roost" >&2; exit 1`]
 
 /** The client's side of a command or service that runs inside a unit. */
 export class Session {
@@ -45,7 +43,7 @@ export class Session {
   /** Starts a session. Throws `DENIED` unless the user owns the job, and `CONFLICT` unless the unit is running. */
   static async open(target: Target, request: SessionRequest): Promise<Session> {
     const { context, id, unit } = target
-    const { command = OUTDATED, terminal, service, address } = request
+    const { command = [], terminal, service, address } = request
     const what = {
       command,
       ...(terminal && { terminal: { ...terminal } }),

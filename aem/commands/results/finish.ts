@@ -41,7 +41,7 @@ export async function bringBack(context: CommandContext, id: string, options?: B
 
 /** Waits until a finished job's results would survive the loss of a node, and warns if they would not. */
 export async function awaitBackups(context: CommandContext, id: string): Promise<void> {
-  // The job's outcome stands even if this fails, for example because the daemon is too old to make backups.
+  // The job's outcome stands even if this fails.
   const { pendingCount } = await requestJson<{ pendingCount: number }>(context, `/jobs/${id}/results/backup`, {
     method: 'POST',
   }).catch(() => ({ pendingCount: 0 }))

@@ -1,17 +1,14 @@
 import { resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { isFinal, isJobId, submittedIdOf, unitIdOf } from '../../protocol/index.ts'
+import { isJobId, submittedIdOf } from '../../protocol/index.ts'
 import type { ResultUnit } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
-import { jobName, placedOf, readingHeaders, requestJson, showJob } from '../../client/index.ts'
+import { jobName, readingHeaders, requestJson } from '../../client/index.ts'
 
 /** Finds the units of a job that may have results. Throws `DENIED` unless the user owns the job. */
 export async function findPlan(context: CommandContext, name: string, attempt?: number): Promise<ResultPlan> {
-  const plan = await requestPlan(context, jobName(context, name), attempt).catch((thrown: unknown) => {
-    if (asRoostError(thrown).code !== 'ROUTE_NOT_FOUND') throw thrown
-    return planFromJob(context, name, attempt)
-  })
+  const plan = await requestPlan(context, jobName(context, name), attempt)
   if (plan.outputs !== undefined) return plan
   throw new RoostError('DENIED', `only its owner may read the description and output of job ${plan.id}`, {
     hint: 'see its owner and state with `roost show JOB`',
@@ -30,30 +27,6 @@ async function requestPlan(context: CommandContext, text: string, attempt: numbe
   return {
     ...plan,
     folder: { ...plan.folder, isLocal: `${resolve(plan.folder.directory)}/`.startsWith(`${sandbox}/`) },
-  }
-}
-
-/** Builds the plan for a daemon of the first release, which has not been restarted since the upgrade. */
-async function planFromJob(context: CommandContext, name: string, attempt: number | undefined): Promise<ResultPlan> {
-  const job = await showJob(context, name)
-  const units: ResultPlan['units'] = []
-  for await (const { job: placed, element } of placedOf(context, job))
-    for (const { index, node, state, attempt: latest } of placed.units) {
-      if (node === undefined || latest === undefined) continue
-      const unitId = unitIdOf(placed.id, attempt ?? latest, index)
-      units.push({ unitId, node, index, element, hasExited: state === 'exited' })
-    }
-  const { id, submittedAtMs, reason, description } = job
-  const unitsCount = job.units.length || (description?.nodes ?? 1)
-  return {
-    id,
-    submittedAtMs,
-    reason,
-    units,
-    unitsCount,
-    isArray: job.array !== undefined,
-    hasEnded: isFinal(job.state),
-    outputs: description?.stage.out,
   }
 }
 

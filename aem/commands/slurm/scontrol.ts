@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
 import { printableLine } from '../../../lib/terminal/index.ts'
 import { ELEMENTS_COUNT_MAX, expandHostList } from '../../protocol/index.ts'
 import { CLUSTER_NAME, optionsIn, showHosts, SLURM_VERSION, usageError } from '../../slurm/index.ts'
@@ -49,14 +49,7 @@ export const scontrol: Tool = {
 
 function act(context: CommandContext, action: (typeof ACTIONS)[number], ids: readonly string[]): Promise<void> {
   return actOnJobs(context, { ids, arrays: 'whole' }, async ({ id, number, hasEnded }) => {
-    if (!hasEnded)
-      return sendJobAction(context, action, { id }).catch((cause: unknown) => {
-        if (asRoostError(cause).code !== 'ROUTE_NOT_FOUND') throw cause
-        throw new RoostError('ROUTE_NOT_FOUND', `cannot ${action} job ${number}: a daemon is an older version`, {
-          cause,
-          hint: "upgrade and restart roost on this node and on the job's controller",
-        })
-      })
+    if (!hasEnded) return sendJobAction(context, action, { id })
     throw new RoostError('CONFLICT', `job ${number} has already finished`, {
       hint: `run it again with \`roost rerun ${number}\``,
     })

@@ -65,6 +65,6 @@ function formatEventLine(event: JobEvent, names: Names): string {
 /** Describes an event in one line. */
 export function describeEvent(event: JobEvent, { node, members }: Names): string {
   const text = eventText(event, { node, member: (id) => members.short(id), job: shortId, usage: usageText })
-  // A sent event holds the user's own text, and one that only a newer daemon knows has none.
-  return event.type === 'sent' || !text ? text : inLocalTime(text)
+  // A sent event holds the user's own text.
+  return event.type === 'sent' ? text : inLocalTime(text)
 }

@@ -139,10 +139,5 @@ function emptyText({ all, state, node }: ListOptions): string {
 function showList(context: CommandContext, reply: JobList, names: Names, options: ListOptions): void {
   if (reply.jobs.length === 0) reportEmpty(context, reply, emptyText(options))
   else show(context, reply.jobs, names)
-  if (options.node !== undefined && reply.jobs.some(({ placedOn }) => !placedOn))
-    context.output.progress(
-      'jobs whose node is unknown have an older controller; check them with `roost show`',
-      'warning',
-    )
   if (!reply.isWhole) context.output.progress('the list is truncated; showing the newest jobs', 'warning')
 }

@@ -91,7 +91,6 @@ export const downloadSchema = z
   })
   .openapi('DownloadRequest')
 
-/** It is not in the body, because older versions refuse unknown fields there. */
 export const downloadQuerySchema = z.object({
   umask: text
     .regex(/^0?[0-7]{1,3}$/, 'expected an octal number, such as 022')

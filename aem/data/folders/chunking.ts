@@ -8,7 +8,6 @@ import { hash } from 'node:crypto'
  * Readers accept any boundaries. Changing the table or the sizes would make every stored file travel again.
  */
 
-/** Daemons before job format 5 read only fixed chunks. */
 export type Chunking = 'fixed' | 'content-defined'
 
 /** The size of a fixed chunk, and the limit for any chunk. */

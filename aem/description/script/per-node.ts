@@ -7,10 +7,7 @@ import type { Directive } from './directives.ts'
 import { exportVariables } from './exported-variables.ts'
 import { readSbatch, type SlurmScript } from './sbatch/index.ts'
 
-/**
- * Translates `#SBATCH` lines with the meaning that they had in the first release: the script runs on every node, in an
- * empty sandbox. The options that the release accepted yield only fields of job format 1.
- */
+/** Translates the `#SBATCH` lines of a script that runs on every node, in an empty sandbox. */
 export function readPerNodeSbatch(
   directives: readonly Directive[],
   draft: Draft,

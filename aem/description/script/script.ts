@@ -80,7 +80,7 @@ function parseBatchJob(script: Script, dialectJob?: DialectJob): JobText {
   const directives = reading.sbatch.filter((directive) => directive !== noRequeue)
   const slurm = translated ?? readSbatch(directives, draft, invocation, fields)
   draft.merge(fields, (path) => originOf(script, path))
-  // The first release ran a checkpointed script on every node. One that starts no tasks still relies on that.
+  // A checkpointed script that starts no tasks would leave its other nodes idle, so it runs on each of them.
   const startsTasks = Boolean(fields['tasks']) || LAUNCHER_CALL.test(script.source)
   if (fields['checkpoint'] && Number(draft.get(['nodes'])) > 1 && !startsTasks && !script.native?.fields['batch']) {
     const job = parsePlainJob(script)

@@ -1,8 +1,8 @@
 # Runs next to the shim on a batch host. Needs reap.sh. Arguments: unit directory, process id of the shim.
 #
 # Executes the control request in the file `wish` (`NUMBER ACTION SIGNAL`) and acknowledges it by writing NUMBER to
-# `heeded`. Both file names are shared with older daemons. The script has its own session, so it survives if the batch
-# system kills only the shim, and then kills the unsupervised unit. It does the same if the daemon creates `dead`.
+# `heeded`. The script has its own session, so it survives if the batch system kills only the shim, and then kills the
+# unsupervised unit. It does the same if the daemon creates `dead`.
 
 dir=$1 shim=$2
 find_own_group "$shim"

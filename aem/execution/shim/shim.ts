@@ -29,7 +29,7 @@ import { SCRIPTS } from '../scripts/index.ts'
  * `lease`, `usage` and `exit` are overwritten in place, so they can be written on a full disk.
  *
  * As in a shell, status 128 + N means signal N. A shim that can distinguish a normal exit appends `itself` after the
- * record's full stop, which older daemons ignore.
+ * record's full stop.
  *
  * A forked subshell briefly has its parent's traps and loses signals caught in that time. So the shim sets traps only
  * after starting its watcher, and stops the watcher's sleep with KILL. Otherwise a short unit could appear to run until

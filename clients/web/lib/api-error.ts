@@ -74,5 +74,5 @@ function explainMissingPlugin(error: ApiError, path: string): ApiError {
   const plugin = /\/(aem|xfs|monitor)\//.exec(path)?.[1]
   if (error.code !== 'ROUTE_NOT_FOUND' || !plugin) return error
   const hint = 'Run `roost doctor` on that machine, and check `plugins` in its configuration.'
-  return new ApiError(`The ${plugin} plugin is turned off or too old on the machine that was asked`, { ...error, hint })
+  return new ApiError(`The ${plugin} plugin is turned off on the machine that was asked`, { ...error, hint })
 }

@@ -248,8 +248,6 @@ class StateGroup {
       signal: AbortSignal.timeout(PROBE_MS),
     })
     const report = await boundedJson(response, REPORT_BYTES_MAX)
-    // The first release has no such route.
-    if (response.status === 404) return false
     if (!response.ok) throw new RoostError('PLUGIN_FAILED', `${node} did not list its replicas`)
     return reportShape(report, 'report').dormantKinds?.includes(this.#kind) === true
   }

@@ -100,11 +100,8 @@ const availabilitySchema = z.object({
 export const availabilityRequestSchema = z.object({ setting: z.enum(AVAILABILITY_SETTINGS) })
 export const availabilityReportSchema = availabilitySchema.extend({
   ...availabilityRequestSchema.shape,
-  reason: z
-    .string()
-    .optional()
-    .openapi({ description: 'Where `kind` comes from, such as `guessed: it has a battery`.' }),
-  hint: z.string().optional().openapi({ description: 'How to change `kind`.' }),
+  reason: z.string().openapi({ description: 'Where `kind` comes from, such as `guessed: it has a battery`.' }),
+  hint: z.string().openapi({ description: 'How to change `kind`.' }),
 })
 
 export const statusSchema = z

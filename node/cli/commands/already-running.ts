@@ -66,7 +66,7 @@ function forgottenFlags(dataDir: string, { forget }: Flags): string[] {
 
 async function differingFlags({ host, globals }: Session, status: Status, texts: SettingTexts): Promise<string[]> {
   if (Object.keys(texts).length === 0 && globals.config === undefined) return []
-  // Of an older daemon's flags, only the name is known.
+  // Without a record of the daemon's flags, only its name is known.
   const launch = readLaunch(status.dataDir)
   if (!launch) return (texts.name ?? status.name) === status.name ? [] : ['--name']
   const { flags, config, env } = launch

@@ -61,7 +61,7 @@ export async function localOwnerId(session: Session): Promise<string> {
 async function memberIdOr(session: Session, text: string): Promise<string> {
   if (text.startsWith('12D3')) return text
   return resolveMemberId(session, text).catch((thrown: unknown) => {
-    if (!['MEMBER_NOT_FOUND', 'ROUTE_NOT_FOUND'].includes(asRoostError(thrown).code)) throw thrown
+    if (asRoostError(thrown).code !== 'MEMBER_NOT_FOUND') throw thrown
     return text
   })
 }

@@ -1,16 +1,11 @@
 import { agoText } from '../../../lib/terminal/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
 import type { DoctorReply } from '../../api/index.ts'
 import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 
 /** `roost doctor --tasks`: lists the daemon's periodic tasks. */
 export async function listTasks(session: Session): Promise<void> {
-  const { tasks } = await get<DoctorReply>(session, '/doctor')
-  if (!tasks)
-    throw new RoostError('PROTOCOL_UNKNOWN', 'the running daemon is too old to list its tasks', {
-      hint: 'run `roost service restart`, or `roost down` and `roost up --detach`',
-    })
+  const { tasks = [] } = await get<DoctorReply>(session, '/doctor')
   session.output.document({ tasks })
   const rows = tasks.map(({ name, about, isRunning, keepsFailing, failuresCount, lastSuccessAtMs, lastError }) => ({
     task: about === undefined ? name : `${name} (${about})`,

@@ -4,7 +4,6 @@ import { durationText, parseCount, unitDurationFlagMs } from '../../../lib/termi
 import { requestInvite } from '../../client/index.ts'
 import { parseLabel } from '../../config/index.ts'
 import type { Flags } from '../action.ts'
-import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 
 /** `roost invite`: prints only the ticket on stdout, so that it can be piped. */
@@ -19,8 +18,6 @@ export async function invite(session: Session, _args: readonly string[], flags: 
     })
   const labels = (flags['label'] ?? []) as readonly string[]
   for (const label of labels) parseLabel(label, (text) => session.output.progress(text, 'warning'))
-  // A daemon of the first release lacks this route. It would ignore the terms and issue a member's ticket.
-  if (uses > 1 || role === 'node' || labels.length > 0) await get(session, '/vo/tickets')
   const { userDir } = await session.location()
   const reply = await requestInvite(userDir, session.fetch, { ttlMs, uses, role, labels })
   session.output.document({ ...reply, id: hash('sha256', parseTicket(reply.ticket).secret).slice(0, 16) })

@@ -1,5 +1,5 @@
 import { unitDurationFlagMs } from '../../../lib/terminal/index.ts'
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
 import { stopDaemon } from '../../client/index.ts'
 import { chosenDaemonIn, hasGrid } from '../../data/index.ts'
 import type { QuotaReport, RetirementReport, SharingReport } from '../../api/index.ts'
@@ -55,10 +55,7 @@ async function cancel(session: Session): Promise<void> {
 /** Waits until nothing is left to move, and returns the warnings. Throws `CONFLICT` if something would be lost. */
 async function moveEverything(session: Session, stallMs: number): Promise<readonly string[]> {
   const start = (): Promise<RetirementReport> => send(session, 'PUT', PATH, { isLeaving: true })
-  let report = await start().catch((thrown: unknown) => {
-    if (asRoostError(thrown).code !== 'ROUTE_NOT_FOUND') throw thrown
-  })
-  if (!report) return ['the running daemon is an older roost, which moves no data']
+  let report = await start()
   const warnings = report.warnings
   if (pendingOf(report).length > 0)
     session.output.progress(
@@ -83,7 +80,7 @@ async function listLosses(session: Session): Promise<readonly string[]> {
 }
 
 async function describeGuests(session: Session): Promise<string[]> {
-  // An older daemon has neither this route nor guests.
+  // This only adds a warning, so it must not keep the machine from leaving.
   const sharing = await get<SharingReport>(session, '/node/guests').catch(() => undefined)
   return sharing?.isShared
     ? ['this daemon is shared: any guests lose their access to the grid, until they log in through another daemon']

@@ -12,8 +12,8 @@ const GROUP_TITLES: Readonly<Record<string, string>> = {
 }
 
 export interface SurveyPorts {
-  /** Asks a machine about itself. Resolves with `outdated` if it is up but lacks this plugin, and rejects if silent. */
-  probe(node: PeerId): Promise<Probe | 'outdated'>
+  /** Asks a machine about itself. Resolves with `disabled` if it is up but lacks this plugin, and rejects if silent. */
+  probe(node: PeerId): Promise<Probe | 'disabled'>
   /** Returns whether the failure detector has declared a machine dead. */
   isDown(node: PeerId): boolean
   /** Returns whether a machine is down and expected to be, like a sleeping laptop. */
@@ -48,7 +48,7 @@ export function probeOf(isInService: boolean, groups: readonly GroupState[]): Pr
 export class Budget {
   readonly #ports: SurveyPorts
   readonly #holders: Map<PeerId, Row<'holders'>['phase']>
-  readonly #probes = new Map<PeerId, Promise<Probe | 'outdated' | 'silent'>>()
+  readonly #probes = new Map<PeerId, Promise<Probe | 'disabled' | 'silent'>>()
   readonly #available = new Map<Pool, Set<PeerId>>()
   readonly #semaphore = new Semaphore(PROBES_COUNT_MAX)
 
@@ -136,7 +136,7 @@ export class Budget {
   async #serves(node: PeerId, group: string): Promise<boolean> {
     if ((this.#holders.get(node) ?? 'draining') !== 'draining') return false
     const probe = await this.#probe(node)
-    if (typeof probe === 'string') return probe === 'outdated'
+    if (typeof probe === 'string') return probe === 'disabled'
     return probe.groups.some(({ id, hasLeader }) => id === group && hasLeader)
   }
 
@@ -149,8 +149,8 @@ export class Budget {
     return available
   }
 
-  #probe(node: PeerId): Promise<Probe | 'outdated' | 'silent'> {
-    const ask = async (): Promise<Probe | 'outdated' | 'silent'> =>
+  #probe(node: PeerId): Promise<Probe | 'disabled' | 'silent'> {
+    const ask = async (): Promise<Probe | 'disabled' | 'silent'> =>
       this.#ports.isDown(node) ? 'silent' : this.#ports.probe(node).catch(() => 'silent')
     const probe = this.#probes.get(node) ?? this.#semaphore.run(ask)
     this.#probes.set(node, probe)

@@ -10,7 +10,7 @@ const CALL_MS_MAX = 20_000
 
 /**
  * Posts JSON, or an encoded signed request, to a route below `/fleet` on a node, which may be this one. Returns the
- * reply without validating it. Throws the node's error, `NODE_TOO_OLD` or `PEER_UNREACHABLE`.
+ * reply without validating it. Throws the node's error, `PEER_UNREACHABLE`, or `ROUTE_NOT_FOUND` if it lacks the plugin.
  */
 export async function askNode(
   host: Pick<Host, 'peerFetch' | 'nodes'>,
@@ -35,8 +35,8 @@ export async function askNode(
   }
   const error = errorFromRecord((reply as { error?: unknown } | null)?.error)
   if (error.code !== 'ROUTE_NOT_FOUND') throw error
-  throw new RoostError('NODE_TOO_OLD', `${name} runs an older roost, or has turned the fleet plugin off`, {
-    hint: 'upgrade it, or check its configuration',
+  throw new RoostError('ROUTE_NOT_FOUND', `${name} has turned the fleet plugin off`, {
+    hint: 'check `plugins.fleet` in its configuration',
   })
 }
 

@@ -97,7 +97,7 @@ async function forward<Reply>(host: Host, path: string, schema: z.ZodType<Reply>
   const node = able.find(({ id }) => id === gateway) ?? able[0]
   if (!node)
     throw new RoostError('PEER_UNREACHABLE', 'no running node evaluates alerts', {
-      hint: 'upgrade roost on a node, or enable its monitor plugin',
+      hint: 'start a node that has the monitor plugin',
     })
   const response = await askNode(host, node, `/monitor/alerts${path}`, {
     ...(bytes && { method: 'POST', headers: { 'content-type': 'application/cbor' }, body: bytes }),

@@ -51,7 +51,7 @@ const VARIABLE: readonly { pattern: RegExp; suffix: string; help: string; diviso
   { pattern: /^custom\.(?<name>.+)$/s, suffix: 'custom', help: 'A value that a job has published.' },
 ]
 
-/** Converts a sample of the history. Returns undefined for a metric that only a newer version knows. */
+/** Converts a sample of the history. Returns undefined for an unknown metric. */
 export function readingOf({ name, value, unitId }: Sample): Reading | undefined {
   const prefix = unitId === undefined ? 'roost_node_' : 'roost_unit_'
   const fixed = Object.hasOwn(FIXED, name) && FIXED[name]

@@ -35,7 +35,7 @@ export async function scrapeGrid(host: ScrapeHost): Promise<string> {
   const question = { nodes, timeoutMs: NODE_MS_MAX, signal }
   let unitSeriesCount = 0
   const [daemons, histories] = await Promise.all([
-    // The first release has this route too.
+    // A node without the monitor plugin has this route too.
     askNodes(host, {
       ...question,
       path: '/metrics',

@@ -133,10 +133,6 @@ export class SharingApi implements Handlers {
     return {}
   }
 
-  async offerPersonal(): Promise<Json<'nothing'>> {
-    return {}
-  }
-
   async #commit(call: Target, transaction: Json<'transaction'>): Promise<ReplyOf<'outcome'>> {
     const { if: conditions = [], put = [], delete: deleted = [], renew = [] } = transaction
     const writes = [

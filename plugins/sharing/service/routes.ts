@@ -126,13 +126,6 @@ const OPERATIONS = {
     reply: 'nothing',
     access: PEERS,
   },
-  offerPersonal: {
-    route: 'POST /personal',
-    summary: "Confirm that this node can store the members' default spaces",
-    input: 'nothing',
-    reply: 'nothing',
-    access: PEERS,
-  },
 } as const satisfies Record<string, Operation>
 
 type Operations = typeof OPERATIONS

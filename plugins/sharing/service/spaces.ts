@@ -66,12 +66,7 @@ export class Spaces {
       chooseReplicas: (name) => replicas.placement.choose(name, [host.self]),
     }
     this.#registry = new Registry(ports)
-    this.#personalRegistry = new Registry({
-      ...ports,
-      kind: PERSONAL_NAMES,
-      ask: async (node, name, request) =>
-        this.#ask(request.type === 'create' ? await this.#personalHost(node) : node, name, request),
-    })
+    this.#personalRegistry = new Registry({ ...ports, kind: PERSONAL_NAMES })
   }
 
   registryOf(group: string): Registry {
@@ -135,9 +130,7 @@ export class Spaces {
   }
 
   canHost(node: PeerId, group: string): Promise<boolean> {
-    const asking =
-      group === PERSONAL_GROUP ? this.#post(node, '/personal', {}, PROBE_MS) : this.#ask(node, group, { type: 'look' })
-    return asking.then(Boolean, () => false)
+    return this.#ask(node, group, { type: 'look' }).then(Boolean, () => false)
   }
 
   /** Throws `SPACE_FULL` if the grid has too many other spaces. Only their groups know which have been removed. */
@@ -206,18 +199,6 @@ export class Spaces {
         caveat ? 'GROUP_UNREACHABLE' : 'SPACE_NOT_FOUND',
         `space ${spaceNameOf(address)} not found${caveat}`,
       )
-  }
-
-  /** Returns a node that can create the group of the personal spaces: the preferred one, unless it is too old. */
-  async #personalHost(preferred: PeerId): Promise<PeerId> {
-    if (await this.canHost(preferred, PERSONAL_GROUP)) return preferred
-    const voters = registryVoters(this.#parts.host, PERSONAL_GROUP)
-    const answers = await Promise.all(voters.map((node) => this.canHost(node, PERSONAL_GROUP)))
-    const found = voters.find((_, at) => answers[at])
-    if (found !== undefined) return found
-    throw new RoostError('GROUP_UNREACHABLE', 'no machine that is up can store your default space', {
-      hint: 'start or upgrade the machines that `roost doctor` lists, or name a space with --space',
-    })
   }
 
   #connect(address: SpaceAddress): SpaceClient {

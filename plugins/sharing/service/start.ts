@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Host, PluginCheck, RunningPlugin } from '../../../overlay/contract/index.ts'
-import { replicasOf, runTask, type GroupState } from '../../../overlay/index.ts'
+import { runTask, type GroupState } from '../../../overlay/index.ts'
 import { DEFAULT_SPACE, PERSONAL_GROUP, SPACE_KIND, SPACE_NAMES_COUNT_MAX, SpaceHost } from '../protocol/index.ts'
 import { Permissions } from './permissions.ts'
 import { sharingRoutes } from './routes.ts'
@@ -53,16 +53,13 @@ export async function startSharing(host: Host): Promise<RunningPlugin> {
 }
 
 /**
- * Creates the group of the personal spaces in a grid that has used the old default space, as soon as that one's live
- * replicas are upgraded. Its members could rely on their default space at night, when there is no majority for this.
+ * Creates the group of the personal spaces in a grid that has used the old default space. Its members could rely on
+ * their default space at night, when there is no majority for this.
  */
 async function preparePersonal(host: Host, api: () => Promise<SharingApi>): Promise<void> {
-  const old = oldDefaultOf(host)
-  if (old?.role !== 'leader') return
+  if (oldDefaultOf(host)?.role !== 'leader') return
   const { spaces } = await api()
-  const live = replicasOf(old.configuration).filter((node) => host.nodes.get(node)?.state === 'alive')
-  const answers = await Promise.all(live.map((node) => spaces.canHost(node, PERSONAL_GROUP)))
-  if (answers.every(Boolean)) await spaces.find({ group: PERSONAL_GROUP }, host.self)
+  await spaces.find({ group: PERSONAL_GROUP }, host.self)
 }
 
 function oldDefaultOf({ groups }: Host): GroupState | undefined {

@@ -2,7 +2,7 @@ import { isIP } from 'node:net'
 import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { asRoostError, RoostError } from '../../../../overlay/index.ts'
+import { RoostError } from '../../../../overlay/index.ts'
 import { browserCommands, openBrowser, parseCount, redirectPage } from '../../../../lib/terminal/index.ts'
 import { chosenDaemonIn, writeFileAtomic } from '../../../data/index.ts'
 import type { ConsoleLink, ConsoleListener } from '../../../api/index.ts'
@@ -13,17 +13,9 @@ import { guestConsole, runGuestConsole, stopGuestConsole } from './guest-console
 
 /** `roost ui`: opens the web console. If it does not open a browser, it prints only the link on stdout. */
 export async function ui(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
-  try {
-    if (flags['serve']) await runGuestConsole(session)
-    else if (flags['stop']) await stop(session)
-    else await open(session, flags)
-  } catch (cause) {
-    if (asRoostError(cause).code !== 'ROUTE_NOT_FOUND') throw cause
-    throw new RoostError('ROUTE_NOT_FOUND', 'the running daemon is an older version, which has no web console', {
-      cause,
-      hint: 'restart it: `roost down`, then `roost up --detach`',
-    })
-  }
+  if (flags['serve']) await runGuestConsole(session)
+  else if (flags['stop']) await stop(session)
+  else await open(session, flags)
 }
 
 async function open(session: Session, flags: Flags): Promise<void> {

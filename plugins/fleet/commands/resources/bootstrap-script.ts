@@ -47,8 +47,7 @@ create_account() {
   id roost >/dev/null 2>&1 || useradd --system --create-home --home-dir /var/lib/roost roost
   [ -z "$sudo" ] || echo 'roost bootstrap: granting the account roost passwordless sudo in /etc/sudoers.d/roost' >&2
   [ -z "$sudo" ] || (umask 337; echo 'roost ALL=(root) NOPASSWD: ALL' >/etc/sudoers.d/roost)
-  # Releases before 0.4 set up only AppArmor.
-  if roost service --help | grep -q ' setup '; then roost service setup --yes; else roost service apparmor; fi
+  roost service setup --yes
 }
 
 as_daemon() {

@@ -54,8 +54,6 @@ async function invite({ sign, fetch }: CommandContext, { label: labels = [], use
   const invalid = labels.find((label) => !isAttributeName(/^(.*?)=/.exec(label)?.[1] ?? ''))
   if (invalid !== undefined) throw new RoostError('USAGE', `--label: expected NAME=VALUE, got "${invalid}"`)
   const terms = { ttlMs: durationFlagMs('--ttl', ttl, '1m', '30d'), uses: Number(uses), role: 'node', labels }
-  // A daemon of the first release lacks this route. It would ignore the role and issue a member's ticket.
-  await (await fetch('/vo/tickets')).json()
   const body = encodeSigned(await sign('vo.invite', terms))
   const response = await fetch('/invites', { method: 'POST', headers: { 'content-type': 'application/cbor' }, body })
   return ((await response.json()) as { ticket: string }).ticket

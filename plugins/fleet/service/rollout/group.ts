@@ -26,7 +26,7 @@ export class FleetGroup {
     const { self, runtime, groups, nodes, trust, log } = host
     const sleep = (delayMs: number): Promise<void> => delay(delayMs, undefined, { signal })
     const survey: SurveyPorts = {
-      probe: async (node) => (await this.#ask(node, 'probe', {}, probeShape, PROBE_MS)) ?? 'outdated',
+      probe: async (node) => (await this.#ask(node, 'probe', {}, probeShape, PROBE_MS)) ?? 'disabled',
       isDown: (node) => ['dead', 'left'].includes(nodes.get(node)?.state ?? ''),
       isAway: (node) => isAway(nodes.get(node)),
       nameOf: (node) => (nodes.get(node) ?? rosterMachines(host).find(({ id }) => id === node))?.name ?? node,
@@ -118,7 +118,7 @@ export class FleetGroup {
     try {
       return reply(await askNode(this.#fleet.host, node, `/group/${route}`, body, timeout.signal), route)
     } catch (thrown) {
-      if (asRoostError(thrown).code === 'NODE_TOO_OLD') return undefined
+      if (asRoostError(thrown).code === 'ROUTE_NOT_FOUND') return undefined
       throw thrown
     } finally {
       clearTimeout(timer)

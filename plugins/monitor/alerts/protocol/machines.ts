@@ -79,7 +79,7 @@ export class Machines {
   #update({ id, name, sequence, attributes, state: seen }: Machine | NodeInfo): void {
     const known = this.#known.get(id)
     const hasLeft = (known?.state === 'left' && known.sequence >= sequence) || this.#hasDeparted(id, sequence)
-    // A machine that is away counts as stopped, so no rule about dead machines fires, even on an older node.
+    // A machine that is away counts as stopped, so no rule about dead machines fires.
     const isStopped = hasLeft || isAway({ state: seen, attributes })
     const state = seen === 'alive' || seen === 'suspect' ? 'alive' : isStopped ? 'left' : seen
     if (known?.state === state && known.sequence === sequence) return

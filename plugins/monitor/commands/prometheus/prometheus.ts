@@ -82,8 +82,8 @@ async function request({ fetch }: CommandContext, method: string, change?: Endpo
 
 function explainMissingRoute(cause: unknown): never {
   if (asRoostError(cause).code !== 'ROUTE_NOT_FOUND') throw cause
-  throw new RoostError('ROUTE_NOT_FOUND', 'the running daemon is an older version, or its monitor plugin is disabled', {
+  throw new RoostError('ROUTE_NOT_FOUND', 'the monitor plugin is turned off', {
     cause,
-    hint: 'restart it: `roost down`, then `roost up --detach`',
+    hint: 'check `plugins.monitor` in the configuration, and restart the daemon',
   })
 }

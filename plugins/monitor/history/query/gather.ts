@@ -71,7 +71,7 @@ export async function gather(
       hint:
         down.length > 0
           ? 'no reachable node has a copy of its last hour; try again when it is back'
-          : 'upgrade roost on that node, or check `plugins.monitor` in its configuration',
+          : "check `plugins.monitor` in that node's configuration",
     })
   const firstMs = table.timesMs[0] ?? untilMs
   const fitsData = askedMs === undefined && (job !== undefined || answers.length === 0)

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { withSafeName } from '../../../../aem/client/submission.ts'
 import { readDescription } from '../../../../aem/protocol/index.ts'
 
 test.each<[string | string[], string]>([
@@ -22,9 +21,3 @@ test.each<[string | string[], string]>([
   ['A=secret', 'job'],
   ['A="a secret', 'job'],
 ])('%j is named %s', (run, name) => expect(readDescription({ run }).name).toBe(name))
-
-test('a client signs the name if an older daemon would derive it from a variable', () => {
-  expect(withSafeName({ run: 'A=secret fit' })).toEqual({ run: 'A=secret fit', name: 'fit' })
-  expect(withSafeName({ run: 'A=secret fit', name: 'mine' })).toMatchObject({ name: 'mine' })
-  expect(withSafeName({ run: 'fit a=1' })).toEqual({ run: 'fit a=1' })
-})

@@ -29,7 +29,7 @@ export const WEBHOOK = { type: 'webhook', to: 'https://example.org/hook' } as co
 export interface GridOptions {
   readonly seed?: number
   readonly lossShare?: number
-  /** Each node's channels. A node without any does not run the protocol, as in the first release. */
+  /** Each node's channels. A node without any does not run the protocol. */
   readonly channels?: (index: number) => string[]
   readonly cells?: { readonly cellCountMin: number; readonly cellCountMax: number }
   /** Plants a bug in each new instance. */

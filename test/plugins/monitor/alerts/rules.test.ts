@@ -117,7 +117,7 @@ describe('a rule', () => {
     expect(grid.texts.toSorted()).toEqual(grid.ids.map((_, at) => `firing all n${at}`).sort())
   })
 
-  test('covers a node of the first release', async () => {
+  test('covers a node without the plugin', async () => {
     const grid = await AlertGrid.start(3, { channels: (index) => (index === 1 ? [] : ['webhook']) })
     await grid.addRule('busy', { when: 'Load > 8' })
     for (const value of [9, 0]) await load(grid, value, 1)

@@ -3,7 +3,7 @@ import { useMemo } from 'preact/hooks'
 import type { ListedFile, ResultsReply } from '../../../../../aem/commands/results/index.ts'
 import { isFinal, parseUnitId } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
-import { api, ApiError, formatBytes, plural, useParam, useQuery, withQuery } from '../../../lib/index.ts'
+import { api, formatBytes, plural, useParam, useQuery, withQuery } from '../../../lib/index.ts'
 import {
   Button,
   Card,
@@ -146,17 +146,11 @@ function downloadFile(file: ListedFile): Promise<void> {
   return download(filename, (request) => requestFile(request, file, Number.MAX_SAFE_INTEGER))
 }
 
-async function requestFile<Reply>(
+function requestFile<Reply>(
   request: Requester<Reply>,
   { node, replica, unitId, name }: ListedFile,
   bytes: number,
 ): Promise<Reply> {
-  const { jobId, index, attempt } = parseUnitId(unitId)!
-  try {
-    return await request(`/aem/jobs/${jobId}/results/file`, { json: { node, replica, unitId, name, bytes } })
-  } catch (thrown) {
-    if (!(thrown instanceof ApiError) || thrown.code !== 'ROUTE_NOT_FOUND') throw thrown
-    // A node of the first release has only this route.
-    return request(`/aem/jobs/${jobId}/units/${index}/files/${encodeURIComponent(name)}?attempt=${attempt}`)
-  }
+  const { jobId } = parseUnitId(unitId)!
+  return request(`/aem/jobs/${jobId}/results/file`, { json: { node, replica, unitId, name, bytes } })
 }

@@ -35,7 +35,7 @@ export class LogReader {
   }
 }
 
-/** Keeps only the end of a response, because backups and older nodes ignore `backlog`. */
+/** Keeps only the end of a response, because backups ignore `backlog`. */
 async function readTail(
   body: ReadableStream<Uint8Array>,
   bytesMax: number,
