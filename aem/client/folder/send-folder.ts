@@ -69,11 +69,7 @@ export async function sendFolder(context: FolderContext, job: FolderJob): Promis
       throw new RoostError('CANCELLED', 'interrupted before the job was submitted', {
         hint: 'run the command again to resume sending the files',
       })
-    if (asRoostError(cause).code !== 'ROUTE_NOT_FOUND') throw cause
-    throw new RoostError('JOB_FIELD_UNSUPPORTED', 'the running daemon is too old to take folders or large inputs', {
-      cause,
-      hint: 'restart it with `roost down` and `roost up`',
-    })
+    throw cause
   }
 }
 

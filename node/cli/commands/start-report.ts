@@ -25,7 +25,7 @@ export async function reportStart(
   const { dataDir } = status
   const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: `see ${join(dataDir, LOG_NAME)}` })
   const lending = status.isClient ? undefined : await get<LendingReport>({ fetch }, '/node/offer')
-  const availability = status.isClient ? undefined : await readAvailability(fetch)
+  const availability = status.isClient ? undefined : await get<AvailabilityReport>({ fetch }, '/node/availability')
   const jobs = await findIsolationRoute({ host })
   const runsJobs =
     !status.isClient && status.plugins.some(({ name, state }) => name === jobs.plugin && state === 'running')
@@ -76,14 +76,6 @@ export async function reportStart(
     throw new RoostError('PLUGIN_FAILED', failures.join('; '), {
       hint: 'the rest of the daemon is running; fix the cause, then run `roost down` and `roost up --detach`',
     })
-}
-
-/** Returns `undefined` for a running daemon of a release before 0.3, which lacks the route. */
-function readAvailability(fetch: Session['fetch']): Promise<AvailabilityReport | undefined> {
-  return get<AvailabilityReport>({ fetch }, '/node/availability').catch((error: RoostError) => {
-    if (error.code !== 'ROUTE_NOT_FOUND') throw error
-    return undefined
-  })
 }
 
 /** Waits until a new client has found a gateway. Returns a warning if it finds none. */
