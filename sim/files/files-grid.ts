@@ -218,7 +218,7 @@ export class FilesGrid {
       },
       read: (query, peer) => service.read(query, peer),
       readStale: (request, peer) => seen.catalog.readStale(request, peer),
-      blank: () => seen.catalog.blank(),
+      blank: () => service.blank!(),
       snapshot: () => service.snapshot(),
       restore: () => {
         before = undefined

@@ -607,7 +607,6 @@ type LaterCommand =
   | 'start-multipart'
   | 'undelete'
   | 'dissolve'
-  | 'upgrade'
 type LaterQuery =
   | 'changes'
   | 'key-writable'

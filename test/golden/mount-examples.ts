@@ -1,10 +1,9 @@
 import type { PeerId } from '../../overlay/index.ts'
+import { formerCommand, type FormerCommand } from '../../migrations/catalog/former-catalog.ts'
 import {
-  catalogCommand,
   catalogQuery,
   catalogReply,
   mountCall,
-  type CatalogCommand,
   type CatalogQuery,
   type CatalogReply,
   type MountCall,
@@ -71,7 +70,7 @@ export function mountProtocols(peer: PeerId) {
     ...sender,
     tree: '/',
     place: file,
-    aspect: { type: 'open', isRead: true, isWrite: false, name: place },
+    aspect: { type: 'open', isRead: true, isWrite: false, keepsContents: true, name: place },
   } as const
   const protocol = <Message extends { readonly type: string }>(
     name: string,
@@ -83,8 +82,7 @@ export function mountProtocols(peer: PeerId) {
     examples: Object.fromEntries(messages.map((message) => [message.type, message])),
   })
   return [
-    protocol<CatalogCommand>('catalog-3-mount-command', catalogCommand, [
-      { type: 'upgrade', ...said, format: 3 },
+    protocol<FormerCommand>('catalog-3-mount-command', formerCommand, [
       { type: 'recall', ...said },
       { ...batch, ...said },
     ]),

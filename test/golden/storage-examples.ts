@@ -1,3 +1,4 @@
+import { formerCommand } from '../../migrations/catalog/former-catalog.ts'
 import { catalogCommand, catalogQuery, catalogReply } from '../../xfs/protocol/index.ts'
 import type { CatalogCommand, CatalogQuery, CatalogReply } from '../../xfs/protocol/index.ts'
 
@@ -10,7 +11,7 @@ const place = { path: '/results' }
 const goal = { copiesCount: 3, quorumCount: 2 }
 
 const commands: CatalogCommand[] = [
-  { type: 'purge', ...sender, id, keptMs: 300_000 },
+  { type: 'purge', ...sender, id, keptMs: 300_000, trashKeptMs: 1 },
   { type: 'fence', ...sender, id },
   { type: 'abandon', ...sender, map: 7 },
   { type: 'set-goal', ...sender, goal },
@@ -72,7 +73,7 @@ const mergedReplies: CatalogReply[] = [{ type: 'merged', ends: [mergedEnd] }]
 
 export const storageProtocols = (
   [
-    ['3-storage-command', catalogCommand, commands],
+    ['3-storage-command', formerCommand, commands],
     ['3-storage-query', catalogQuery, queries],
     ['3-storage-reply', catalogReply, replies],
     ['6-merge-command', catalogCommand, mergeCommands],

@@ -91,7 +91,7 @@ test('counts a file against the quota until its removal begins', () => {
 
 test('accepts only errors that an outage explains', () => {
   expect(kindsOf(checks.checkErrors([at(0), at(0, { code: 'GROUP_UNREACHABLE' })]))).toBe('')
-  expect(kindsOf(checks.checkErrors([at(0, { code: 'CATALOG_OUTDATED' })]))).toBe('wrong-error')
+  expect(kindsOf(checks.checkErrors([at(0, { code: 'REPLICA_OUTDATED' })]))).toBe('wrong-error')
 })
 
 test('lets a restart fail only the writes on its own machine, and those that time out', () => {

@@ -169,7 +169,7 @@ export class FileSystem {
       },
       statfs: async () => {
         const volume = await session.describe()
-        return statfsReply({ ...volume, freeBytes: volume.availableBytes ?? volume.freeBytes })
+        return statfsReply({ ...volume, freeBytes: volume.availableBytes })
       },
       lookup: ({ name }, header) => {
         if (header.node === ROOT_NODE && name === STATUS_NAME) return entryReply(status())

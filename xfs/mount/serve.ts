@@ -17,7 +17,6 @@ import {
 } from './session/index.ts'
 
 const TICK_MS = 1_000
-const UPGRADE_MS = 60_000
 
 export interface ServeOptions extends LinkOptions, SessionOptions, Pick<MountOrder, 'fence' | 'isCovered'> {
   readonly directory: string
@@ -53,18 +52,13 @@ export async function serveMount(options: ServeOptions): Promise<MountStatus> {
   keepUnsaved = () => fileSystem.keepUnsaved('the job lost its lease')
   const onError = (thrown: unknown): void => log(asRoostError(thrown).message)
   const timer = setInterval(() => fileSystem.tick(), TICK_MS)
-  const upgradeTimer = setInterval(() => {
-    if (session.isOutdated) void session.refresh()
-  }, UPGRADE_MS)
-  const warning = `the catalog of volume ${volume} has an older format, so a program can read parts of two versions of a file that is replaced while it is open; upgrade roost on all machines that hold the catalog`
   await new Promise<void>((resolve) => {
     void device.serve((message) => answer(operations, message, onError)).then(resolve)
     addAbortListener(signal, () => void detach(directory, { isLazy: true }).catch(onError).then(resolve))
-    options.onMounted(session.volume.isOffline ? OFFLINE_WARNING : session.isOutdated ? warning : undefined)
+    options.onMounted(session.volume.isOffline ? OFFLINE_WARNING : undefined)
   })
   const status = await fileSystem.stop()
   clearInterval(timer)
-  clearInterval(upgradeTimer)
   if (session.queue.isUsed && !status.unsaved) await session.queue.run({ type: 'unmount' }).catch(onError)
   return status
 }

@@ -2,7 +2,6 @@ import type { Host } from '../../overlay/contract/index.ts'
 import { Abort, asRoostError, isEphemeral, RoostError } from '../../overlay/index.ts'
 import {
   BLOCK_BYTES,
-  HISTORY_FORMAT,
   lacksServer,
   reachesNoOther,
   majorityOf,
@@ -192,11 +191,6 @@ export class Files {
     const volume = this.#use(name, member)
     if (change.type === 'remove') return void (await volume.execute('done', commandOf(change)))
     const { entry } = await volume.execute('entry', await completed(volume, commandOf(change)))
-    // In older formats, a pin postpones the expiry even if it is removed early. Old replicas leave no other choice.
-    if (entry.pins && entry.lifetimeMs !== undefined && ((await volume.known()).format ?? 1) < HISTORY_FORMAT)
-      await volume.execute('done', { type: 'upgrade', format: HISTORY_FORMAT }).catch((thrown: unknown) => {
-        if (asRoostError(thrown).code !== 'CATALOG_OUTDATED') throw thrown
-      })
     return toFileEntry(entry)
   }
 
@@ -350,7 +344,7 @@ export function toWrittenEntry(entry: Entry, { hasSingleCopy }: VolumeSession): 
 /** Converts a catalog's volume information to its API form. */
 export function toVolumeReport(
   name: string,
-  { type: _type, epoch: _epoch, format: _format, fence: _fence, goal, keyId, ...info }: VolumeInfo,
+  { type: _type, epoch: _epoch, fence: _fence, goal, keyId, ...info }: VolumeInfo,
 ): VolumeReport {
   const isGrowing = goal !== undefined && goal.copiesCount > info.copiesCount
   return {

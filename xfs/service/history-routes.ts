@@ -3,8 +3,8 @@ import { z } from '@hono/zod-openapi'
 import type { Context } from 'hono'
 import { createRouter, jsonBody, route } from '../../lib/http/routes/index.ts'
 import type { RouteBindings } from '../../overlay/contract/index.ts'
-import { asRoostError, LOCAL_OR_PEER } from '../../overlay/index.ts'
-import { CHANGE_KINDS, HISTORY_FORMAT, listTrash, PATH_CHARS_MAX, purgeTrash, undelete } from '../protocol/index.ts'
+import { LOCAL_OR_PEER } from '../../overlay/index.ts'
+import { CHANGE_KINDS, listTrash, PATH_CHARS_MAX, purgeTrash, undelete } from '../protocol/index.ts'
 import type { ReplyOf, VolumeSession } from '../protocol/index.ts'
 import type { Files } from './files.ts'
 import type { Members } from './members.ts'
@@ -136,12 +136,7 @@ async function waitForChanges(
       path: after.path,
       ...(after.cursor !== undefined && { cursor: after.cursor }),
     })
-  let page = await read(query).catch(async (thrown: unknown) => {
-    // An older volume records its changes from the first watch on.
-    if (!['CATALOG_OUTDATED', 'MESSAGE_MALFORMED'].includes(asRoostError(thrown).code)) throw thrown
-    await volume.execute('done', { type: 'upgrade', format: HISTORY_FORMAT })
-    return read(query)
-  })
+  let page = await read(query)
   while (page.events.length === 0 && performance.now() < untilMs && !signal.aborted) {
     await sleep(POLL_MS)
     page = await read(page)

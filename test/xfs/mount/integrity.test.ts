@@ -89,8 +89,8 @@ describe('an append', () => {
 })
 
 describe('a write that does not fit', () => {
-  test.each([3, 4])('fails by itself, and all earlier ones are saved, in catalog format %i', async (format) => {
-    const volume = Object.assign(new MemoryVolume(), { format })
+  test('fails by itself, and all earlier ones are saved', async () => {
+    const volume = new MemoryVolume()
     const mounts = [await volume.mount(), await volume.mount()]
     const files = [await mounts[0]!.open('a'), await mounts[1]!.open('b')]
     volume.fixture.execute({ type: 'set-policy', quotaBytes: 1_000 })
@@ -104,7 +104,7 @@ describe('a write that does not fit', () => {
       )
     for (const file of files) await file.close()
     expect(outcomes).toEqual([...Array(10).fill('ok'), ...Array(4).fill('EDQUOT')])
-    expect(volume.fixture.catalog.volume).toMatchObject({ usedBytes: 950, format })
+    expect(volume.fixture.catalog.volume).toMatchObject({ usedBytes: 950 })
     for (const { fileSystem } of mounts) expect(await fileSystem.sync()).toMatchObject({ lostCount: 0 })
   })
 

@@ -38,7 +38,6 @@ export class MemoryVolume {
   refusal: 'at once' | 'on retry' | undefined
   refusedCount = 0
   readError: RoostError | undefined
-  format = 4
   storableBytes = 2 ** 40
   timeoutMs = 30_000
   readonly journals = mkdtempSync(join(tmpdir(), 'roost-journals-'))
@@ -91,7 +90,6 @@ export class MemoryVolume {
   }
 
   async mount(by = OWNER, network: Network = (deliver) => yieldTurn().then(deliver)): Promise<MemoryMount> {
-    this.fixture.execute({ type: 'upgrade', format: this.format })
     const { session, root } = await openSession({
       volume: 'home',
       path: '/',
@@ -130,15 +128,16 @@ export class MemoryVolume {
 
   #describe(member: string): MountedVolume {
     const { id, usedBytes, quotaBytes = Infinity, consistency = 'close-to-open' } = this.fixture.catalog.volume!
-    const { format, storableBytes } = this
+    const { storableBytes } = this
+    const freeBytes = Math.max(0, Math.min(storableBytes, quotaBytes - usedBytes))
     return {
-      ...{ id, usedBytes, format, storableBytes },
+      ...{ id, usedBytes, storableBytes, freeBytes },
       consistency,
       inodesCount: 1,
-      freeBytes: Math.max(0, Math.min(storableBytes, quotaBytes - usedBytes)),
+      availableBytes: freeBytes,
       hasQuota: quotaBytes < Infinity,
       hasOwnerQuota: false,
-      ...(format >= 4 && { journals: { directory: this.journals, member } }),
+      journals: { directory: this.journals, member },
     }
   }
 

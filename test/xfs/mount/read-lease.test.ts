@@ -31,7 +31,7 @@ async function read(mount: MemoryMount, name: string): Promise<string> {
 
 /** Mounts a volume over a slow link, and reads enough files to get a lease. */
 async function startReading(by = OWNER) {
-  const volume = Object.assign(new MemoryVolume(), { format: 5 })
+  const volume = new MemoryVolume()
   for (const name of NAMES) volume.put(`/${name}`, name)
   volume.fixture.execute({ type: 'set', place: { path: '/file-1010' }, mode: 0o600 })
   const link = { isCut: false }

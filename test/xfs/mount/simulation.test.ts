@@ -132,7 +132,6 @@ async function simulate(seed: number, plant?: (volume: MemoryVolume) => unknown,
   const ignore = async (): Promise<void> => {}
   const journal = { sizeBytes: 0, append() {}, trim() {}, sync: ignore, noteSending: ignore, noteOutcomes: ignore }
   vi.spyOn(Journal, 'create').mockResolvedValue({ ...journal, close: ignore, remove: ignore } as unknown as Journal)
-  volume.format = 5
   plant?.(volume)
   setInterval(() => volume.fixture.advance(CLOCK_MS), CLOCK_MS)
   // Programs use only what exists in the model.

@@ -1,5 +1,5 @@
-import { expect, test, vi } from 'vitest'
-import { CATALOG_FORMAT, OBJECT_BYTES_MAX, type MountedVolume } from '../../../xfs/protocol/index.ts'
+import { expect, test } from 'vitest'
+import { OBJECT_BYTES_MAX, type MountedVolume } from '../../../xfs/protocol/index.ts'
 import { describeVolume } from '../../../xfs/service/mounts/calls.ts'
 import { VolumeFixture } from '../protocol/data/volume-fixture.ts'
 
@@ -35,14 +35,4 @@ test.each([1, 2])('the trash that fills %i stores is available to df and to a wr
   expect(await describeAfter(fixture)).toMatchObject({ freeBytes: 0, availableBytes: 2 * OBJECT_BYTES_MAX })
   await fixture.write('/b', 2)
   expect(await describeAfter(fixture)).toMatchObject({ availableBytes: 0 })
-})
-
-test('the upgrade of an older catalog is retried, but not with every call', async () => {
-  const fixture = await VolumeFixture.begin(AUTO, 4)
-  const { volume } = fixture.grid.daemons[0]!
-  const info = await fixture.do(() => volume.info())
-  vi.spyOn(volume, 'info').mockResolvedValue({ ...info, format: CATALOG_FORMAT - 1 })
-  const execute = vi.spyOn(volume, 'execute')
-  for (const pauseMs of [0, 1_000, 60_000]) await describeAfter(fixture, pauseMs)
-  expect(execute.mock.calls.map(([, { type }]) => type)).toEqual(['upgrade', 'upgrade'])
 })

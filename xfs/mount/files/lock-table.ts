@@ -10,8 +10,6 @@ import type { OpenFile } from './open-file.ts'
 /** The delay between attempts to take a contended lock. It doubles up to the maximum. */
 const RETRY_MS = 10
 const RETRY_MS_MAX = 500
-/** The catalog format that has locks on directories. */
-const DIRECTORY_LOCKS_FORMAT = 6
 
 type LockRequest = BodyOf<'setlk'>
 
@@ -121,8 +119,6 @@ export class LockTable {
     const key = keyOf(file, handle)
     const range = { from, until, isExclusive: kind === 'exclusive' }
     const isOnDirectory = (inode.stat.mode & FILE_TYPE.mask) === FILE_TYPE.directory
-    if (isOnDirectory && ((await this.#session.describe()).format ?? 0) < DIRECTORY_LOCKS_FORMAT)
-      throw new FuseError('ENOLCK', "a machine that holds the volume's catalog needs a newer roost")
     // A shared lock may replace an exclusive one, and so admit readers.
     await this.#session.link.wait(Promise.all([this.#unlocking.get(inode.id), file.save()]))
     await this.#session.commit({

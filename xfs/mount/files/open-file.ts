@@ -550,7 +550,7 @@ export class OpenFile implements Identity {
       metadata,
       untilMs: Math.min(storedMs, Date.now()) + UNREGISTERED_MS_MAX,
       ...(handle !== undefined && { handle }),
-      ...(isAppend && (session.volume.format ?? 0) >= 4 && { isAppend }),
+      ...(isAppend && { isAppend }),
     })
     this.#saved = saved.amended({ version, sizeBytes }, keptBytes, pieces)
     this.#pages.noteCommit(saved, version, keptBytes, pieces)

@@ -94,11 +94,6 @@ export class Session {
     return this.#volume.consistency
   }
 
-  /** Whether the catalog is too old to say that a file was replaced. Each `refresh` lets the daemon retry its upgrade. */
-  get isOutdated(): boolean {
-    return !this.isStale && (this.#volume.format ?? 0) < 4
-  }
-
   get isStale(): boolean {
     return this.#volume.isStale === true
   }
@@ -239,7 +234,7 @@ export class Session {
   /** Answers from what is known under the read lease, or else from the catalog. */
   async #query(place: Name, aspect: Aspect, patience?: Patience): Promise<View> {
     await this.confirm(place.at, patience)
-    const mayLease = this.consistency !== 'strict' && (this.#volume.format ?? 0) >= 5 && !isInSnapshot(place.at)
+    const mayLease = this.consistency !== 'strict' && !this.isStale && !isInSnapshot(place.at)
     if (!mayLease) return this.#ask(place, aspect, patience)
     const [askedMs, leased] = [performance.now(), this.readLease.use()]
     const known = leased?.answer(place, aspect)

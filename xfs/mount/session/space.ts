@@ -15,7 +15,7 @@ const DOUBT_MS = 600_000
 
 /**
  * Decides whether a write can be accepted before it is saved, because most programs ignore errors from `close`. Quotas
- * are reserved in the catalog. Stores and older catalogs cannot reserve, so their reported free space has to do.
+ * are reserved in the catalog. Stores cannot reserve, so their reported free space has to do.
  */
 export class Space {
   /** How much the accepted writes will add to the volume. */
@@ -68,8 +68,7 @@ export class Space {
   /** Reports whether the stores must first make room for this much. Throws if a quota may be what it exceeds. */
   needsRoom(bytes: number): boolean {
     if (bytes <= this.#freeBytes) return false
-    const { hasQuota = true } = this.#volume()
-    if (hasQuota && !this.#isReserving) throw new FuseError('ENOSPC')
+    if (this.#volume().hasQuota && !this.#isReserving) throw new FuseError('ENOSPC')
     return true
   }
 
@@ -94,13 +93,13 @@ export class Space {
   }
 
   get #isReserving(): boolean {
-    const { format = 0, hasQuota = false, hasOwnerQuota } = this.#volume()
-    return format >= 4 && (hasQuota || hasOwnerQuota) && performance.now() - this.#crowdedMs > DISTRUST_MS
+    const { hasQuota, hasOwnerQuota } = this.#volume()
+    return (hasQuota || hasOwnerQuota) && performance.now() - this.#crowdedMs > DISTRUST_MS
   }
 
   /** The free space, as far as no allowance covers it. */
   get #freeBytes(): number {
-    const { freeBytes, storableBytes = freeBytes } = this.#volume()
+    const { freeBytes, storableBytes } = this.#volume()
     return this.#isReserving ? storableBytes : freeBytes
   }
 

@@ -11,7 +11,6 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   'set-policy': 'fs.volume.configure',
   revoke: 'fs.volume.revoke',
   rebalance: 'fs.volume.rebalance',
-  upgrade: 'fs.volume.upgrade',
   amend: 'fs.write',
   'put-key': 'fs.write',
   'delete-key': 'fs.remove',

@@ -2,7 +2,6 @@ import { RoostError, VOLUME_GRANT_ACTION, type CommandHold } from '../../../over
 import type { ApplyContext, DefinedValue, PeerId, ReplicatedService } from '../../../overlay/index.ts'
 import { volumeNameOf } from '../objects.ts'
 import { applyAudited, auditedFormOf, recordRefusal } from './audit.ts'
-import { catalogOutdated, formatInUse, formatOf } from './format.ts'
 import { expiredReceipts, requireCurrentReceipts } from './fence.ts'
 import { ObjectUses } from './object-uses.ts'
 import { ReadLeases } from './read-leases.ts'
@@ -173,28 +172,17 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   #completeReceipts(command: CatalogCommand, peer: PeerId, id: string): CatalogCommand | 'busy' | undefined {
     const { volume, host, atMs } = this.#state
-    if (!volume?.isQuorumAuto || expiredReceipts(volume, command, atMs).length > 0)
-      return this.#renewReceipts(command, peer, id)
+    if (!volume?.isQuorumAuto || expiredReceipts(volume, command, atMs).length > 0) return undefined
     return host.completeQuorum?.(command, id, () => {
       if (command.type === 'unarchive') requireArchiveNode(this.#state, command, peer)
       else this.#state.requireAllowed('fs.write', command.by, peer)
     })
   }
 
-  /** Renews the receipts of a sender that may be of the first release. All others renew their own. */
-  #renewReceipts(command: CatalogCommand, peer: PeerId, id: string): CatalogCommand | 'busy' | undefined {
-    const { volume, host, atMs } = this.#state
-    if (volume?.fence === undefined || peer === host.runtime.self || formatOf(command) > 1) return undefined
-    if (!expiredReceipts(volume, command, atMs).some(({ fence }) => fence === undefined)) return undefined
-    // The outcome would tell the sender which objects exist.
-    this.#state.authorizations.require(peer, command.by, atMs)
-    return host.renewReceipts?.(command, id, volume.fence)
-  }
-
   admit(command: CatalogCommand, peer?: PeerId): void {
     if (command.type === 'dissolve') return this.#admitDissolution(command.removedCount, peer)
     if (command.type === 'mount-batch') admitMountBatch(this.#state, command)
-    this.#requireFormat(formatOf(command))
+    if (command.type !== 'found') this.#state.requireVolume()
     if ((command.type === 'restore-quorum' || command.type === 'grow') && peer !== this.#state.host.runtime.self)
       throw new RoostError('DENIED', "only the catalog's leader may raise the copies or the write quorum")
     if ('isAutomatic' in command && peer !== this.#state.host.runtime.self)
@@ -226,7 +214,6 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       throw new RoostError('CONFLICT', 'the catalog is in use')
     if (peer === undefined || !host.members(id).includes(peer))
       throw new RoostError('DENIED', "only a catalog's replicas may dissolve it")
-    if (host.canDissolve?.(id) === false) throw catalogOutdated(volumeNameOf(id))
     if (this.#allowances?.isSettled(this) === false)
       throw new RoostError('QUOTA_UNAVAILABLE', 'the quota ledger may still count the removed volume')
   }
@@ -287,8 +274,6 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
           const form = auditedFormOf(change, command, this.#state)
           return form ? applyAudited(this.#state, form, context, apply) : apply()
         })
-      case 'upgrade':
-        return { type: 'done' }
       case 'set-policy':
         return setPolicy(this.#state, command, by)
       case 'set-goal':
@@ -399,7 +384,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (query.type === 'fate') {
       const isRemoved = this.rows.removed.get(query.id) !== undefined
       if (isRemoved || query.id === this.volume?.id) return { type: 'fate', isRemoved }
-      // A released store would take "not removed" to mean that this catalog lists that volume's objects.
+      // A store could take "not removed" to mean that this catalog lists that volume's objects.
       throw new RoostError('VOLUME_NOT_FOUND', `this catalog has never held volume ${query.id}`)
     }
     if (query.type === 'mount-view') return answerMountQuery(this.#state, query, peer)
@@ -424,13 +409,6 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         this.#allowances?.of(this)?.requirePossible(writeGrowthOf(this.#state, query))
         return { type: 'done' }
       case 'held':
-        // Without this list, a store of the first release collects no garbage.
-        if (
-          !query.isCheck &&
-          peer !== this.#state.host.runtime.self &&
-          this.#state.host.mayHoldSetAside?.(volume.id, peer)
-        )
-          throw new RoostError('CONFLICT', 'the volume has been rebuilt; upgrade roost on this node')
         return listStoredObjects(this.#state, query.from, peer)
       case 'uploading':
         this.#scans.noteUploads(peer, query.prefixes, this.#state.host.runtime.wallMs)
@@ -617,23 +595,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     }
   }
 
-  #requireFormat(format: number): void {
-    if (format === 1) return
-    const volume = this.#state.requireVolume()
-    const formats = this.#state.host.replicaFormats?.(volume.id) ?? []
-    if (formats.some((known = formatInUse(volume)) => known < format)) throw catalogOutdated(volumeNameOf(volume.id))
-  }
-
   #requireSession(
-    { by: member, id = this.volume?.id }: { readonly by: PeerId; readonly id?: string | undefined },
+    { by: member }: { readonly by: PeerId },
     key: PeerId = member,
     stored?: { readonly action: string; readonly atMs: number },
   ): void {
     const { requireSession } = this.#state.host
-    if (key !== member && id !== undefined && this.#state.host.hasOutdatedReplica?.(id))
-      throw new RoostError('CONFLICT', 'a catalog replica runs an older roost, which cannot verify a login', {
-        hint: 'upgrade roost on the nodes that `roost doctor` lists',
-      })
     if (requireSession) requireSession(member, key, stored)
     else if (key !== member) throw new RoostError('DENIED', 'this node cannot verify logins')
   }

@@ -66,11 +66,11 @@ export class FileMaps {
     return this.copyOf(map)?.isFreed === true
   }
 
-  /** Throws `FILE_ARCHIVED` if a map is freed. The message says what to do, because older nodes lack the code. */
-  requireUnfreed(map: number | undefined, path: string, code: 'FILE_ARCHIVED' | 'EACCES' = 'FILE_ARCHIVED'): void {
+  /** Throws `FILE_ARCHIVED` if a map is freed. */
+  requireUnfreed(map: number | undefined, path: string): void {
     if (!this.isFreed(map)) return
     const message = `${path || 'this file'} is archived in ${this.copyOf(map)?.archive}; bring it back with \`roost fs recall\``
-    throw new RoostError(code, message)
+    throw new RoostError('FILE_ARCHIVED', message)
   }
 
   /** Takes all stores off a map that has a copy in an archive. */

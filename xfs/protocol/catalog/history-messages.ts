@@ -2,7 +2,7 @@ import { shape, type ShapeOf } from '../../../overlay/index.ts'
 import { PATH_CHARS_MAX, place } from './message-parts.ts'
 import { CHANGE_KINDS } from './history-rows.ts'
 
-/** The messages of the trash and the change log. They need catalog format 4, or 6 where noted. */
+/** The messages of the trash and the change log. */
 
 export const UNDELETED_COUNT_MAX = 128
 const PAGE_COUNT_MAX = 1_024
@@ -27,11 +27,11 @@ export const historyCommands = {
     ids,
     movesAside: shape.boolean,
   }),
-  /** Deletes entries of the trash for good. Each succeeds or fails by itself. Format 6. */
+  /** Deletes entries of the trash for good. Each succeeds or fails by itself. */
   'purge-trash': shape.record({ by: shape.peerId, atMs: number, place, ids }),
   /**
    * Gives up the sending store's copies of entries of the trash. An entry that would lose its last copy is evicted or,
-   * with `keepsLast`, left as it is. Format 6.
+   * with `keepsLast`, left as it is.
    */
   'release-trash': shape.record({ by: shape.peerId, atMs: number, id: word, ids, keepsLast: shape.boolean }),
 }
@@ -56,12 +56,11 @@ const trashEntry = shape.record({
   groupMs: number,
   /** The type of the entry that has this path now. */
   currentType: shape.optional(type),
-  // Leaders before 0.4 omit the remaining fields.
   remover: shape.optional(number),
   /** The serial number of the last write. It can be compared with the ids of entries. */
-  version: shape.optional(number),
+  version: number,
   /** The time between the last change and the deletion. */
-  idleMs: shape.optional(number),
+  idleMs: number,
   /** The path of the SQLite database whose journal this is, going by its name. */
   database: shape.optional(path),
   /** Set if the member could read the file then, but cannot now. */

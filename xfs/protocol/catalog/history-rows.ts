@@ -58,7 +58,7 @@ export interface TrashRow<Inode> extends Location, TrashCause {
   readonly isThinned?: boolean
 }
 
-/** The tables of the trash and the change log; see history/. They are empty before format 4. */
+/** The tables of the trash and the change log; see history/. */
 export class HistoryRows<Inode> {
   /** Keyed by `idKey`, so the oldest comes first. */
   readonly trash: SortedTable<TrashRow<Inode>>

@@ -1,4 +1,4 @@
-export { ACCESS_COUNT_MAX, accessChangesFor, commonMode, PRIVATE_MODE, withoutStrayMask } from './access.ts'
+export { ACCESS_COUNT_MAX, accessChangesFor, commonMode, withoutStrayMask } from './access.ts'
 export { withMemberNames } from './refusals.ts'
 export { ARCHIVED_COUNT_MAX, type ArchiveEntry } from './archive-messages.ts'
 export { expiredReceipts, receiptsIn, type Receipts } from './fence.ts'
@@ -74,19 +74,6 @@ export type { Growth } from './growth.ts'
 export type { Inode, Rows, Trashed } from './rows.ts'
 export { changesTree } from './read-leases.ts'
 export { ROOT, Tree } from './tree.ts'
-export {
-  CATALOG_FORMAT,
-  catalogOutdated,
-  formatInUse,
-  formatOf,
-  DISSOLVE_FORMAT,
-  HISTORY_FORMAT,
-  LINEAGE_FORMAT,
-  MERGE_FORMAT,
-  PARCEL_FORMAT,
-  MOUNT_FORMAT,
-  STORAGE_COMMANDS,
-} from './format.ts'
 export {
   compareKeys,
   NOTE_DETAILS_CHARS_MAX,

@@ -5,7 +5,6 @@ import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './a
 import { archiveCommands, archiveQueries, archiveReplies } from './archive-messages.ts'
 import { bucketCommands, bucketName, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
 import { parcelCommands, parcelQueries, parcelReplies } from './parcel-messages.ts'
-import { CATALOG_FORMAT } from './format.ts'
 import { healthShape } from './health.ts'
 import { historyCommands, historyQueries, historyReplies } from './history-messages.ts'
 import { GROUP_MEMBERS_COUNT_MAX, groupName, GROUPS_COUNT_MAX } from './member-groups.ts'
@@ -117,8 +116,6 @@ export const catalogCommand = shape.union({
   'remove-volume': shape.record({ ...by, id: text, ifEmpty: shape.optional(shape.boolean) }),
   /** Ends a catalog for good, if it has no volume and has had `removedCount`. Only its replicas may send this. */
   dissolve: shape.record({ ...by, removedCount: shape.integer(1) }),
-  /** Raises the volume's format; see format.ts. */
-  upgrade: shape.record({ ...by, format: shape.integer(3, CATALOG_FORMAT) }),
   'mount-batch': shape.record({ ...by, ...mountBatch }),
   /** Asks mounts to return their delegations. */
   recall: shape.record(by),
@@ -189,7 +186,7 @@ export const catalogCommand = shape.union({
   /** Requests rebalancing. `rebalanced` records that it has finished. */
   rebalance: shape.record(by),
   rebalanced: shape.record(by),
-  /** Raises a write quorum that a recovery has lowered. Rebuilt catalogs have no replicas of the first release. */
+  /** Raises a write quorum that a recovery has lowered. */
   'restore-quorum': shape.record(by),
   /** Creates a named, read-only snapshot of the whole tree. An automatic one is skipped unless it is due. */
   'make-snapshot': shape.record({ ...by, name: text, isAutomatic: shape.optional(shape.boolean) }),
@@ -294,15 +291,15 @@ export const catalogQuery = shape.union({
   permit: shape.record({ by: shape.peerId, right: shape.oneOf('read', 'write') }),
   /** Lists the nodes that may sign capabilities. */
   signers: shape.record({}),
-  /** Lists the objects that the sending node should have, starting at a key. With `isCheck`, it will delete none. */
-  held: shape.record({ from: text, isCheck: shape.optional(shape.boolean) }),
+  /** Lists the objects that the sending node should have, starting at a key. */
+  held: shape.record({ from: text }),
   /** Reports the objects that the sending node has stored for unfinished writes. */
   uploading: shape.record({ prefixes }),
   /** Announces a scan, so that it fails if the leader changes while writers report their uploads. */
   'open-references': shape.record({ fence: number }),
   /** Lists the objects in use on the sending node, or on any store, as they were when the first page was read. */
   references: shape.record({ fence: number, from: text, isAnyStore: shape.boolean }),
-  /** Reports that the sending node's replica of an object is missing or corrupt. Before format 4, `more` is ignored. */
+  /** Reports that the sending node's replica of an object is missing or corrupt. */
   damaged: shape.record({ hash, more: shape.optional(shape.list(hash, HELD_COUNT_MAX)) }),
   /** Returns the result of the leader's latest repair round. */
   health: shape.record({}),
@@ -391,7 +388,6 @@ export const catalogReply = shape.union({
     ...placement,
     quotaBytes: shape.optional(number),
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
-    format: shape.optional(number),
     epoch: shape.optional(number),
     fence: shape.optional(number),
     goal: shape.optional(replication),

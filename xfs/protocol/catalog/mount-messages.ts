@@ -120,13 +120,13 @@ const aspect = shape.union({
   list: shape.record({ after: text, hasContents: flag }),
   /**
    * Checks permissions and returns the map. Fails with `ESTALE` if `name` no longer leads to this file. With
-   * `keepsContents`, which defaults to `isRead`, also fails if the file is only in an archive.
+   * `keepsContents`, also fails if the file is only in an archive.
    */
   open: shape.record({
     isRead: shape.boolean,
     isWrite: shape.boolean,
     name: shape.optional(place),
-    keepsContents: flag,
+    keepsContents: shape.boolean,
   }),
   conflict: shape.record(lock),
 })
@@ -181,11 +181,10 @@ export const mountReplies = {
   'mount-view': shape.record({
     serial: number,
     stat: shape.optional(stat),
-    /** The inode at the query's `route`, or 0 if there is none. Older replicas omit it. */
+    /** The inode at the query's `route`, or 0 if there is none. */
     routeEnd: optionalNumber,
     target: shape.optional(text),
     attributes: shape.optional(attributes),
-    /** Older replicas omit it. */
     access: shape.optional(hiddenAccess),
     /** The entries of a directory's default ACL. */
     defaultMembers: shape.optional(memberRights),

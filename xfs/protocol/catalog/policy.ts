@@ -27,7 +27,7 @@ export const tuning = {
   spareCount: shape.optional(shape.integer(0, COPIES_COUNT_MAX)),
 }
 
-/** The expression that selects the machines for a volume's data. It needs format 4, so `found` cannot carry it. */
+/** The expression that selects the machines for a volume's data. */
 export const placement = { where: shape.optional(shape.text(PLACEMENT_CHARS_MAX)) }
 
 export interface Replication {

@@ -42,7 +42,6 @@ const INVISIBLE: ReadonlySet<CatalogCommand['type'] | MountChange['type']> = new
   'undelegate',
   'unlock',
   'unmount',
-  'upgrade',
   'vouch',
 ] as const)
 

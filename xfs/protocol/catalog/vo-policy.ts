@@ -94,7 +94,6 @@ const ACTIONS: Readonly<
   reserve: 'fs.write',
   rebalance: 'fs.configure',
   revoke: 'fs.configure',
-  upgrade: 'fs.read',
   create: 'fs.write',
   delegate: 'fs.write',
   'take-space': 'fs.write',

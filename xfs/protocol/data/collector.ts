@@ -118,7 +118,7 @@ export class Collector {
   ): Promise<{ readonly missingCount: number; readonly next: string | undefined }> {
     const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
     if ((await catalog.info()).id !== volume) throw new RoostError('VOLUME_NOT_FOUND', `volume ${volume} was removed`)
-    const { hashes, next } = await catalog.query('held', { type: 'held', from, isCheck: true })
+    const { hashes, next } = await catalog.query('held', { type: 'held', from })
     return { missingCount: await this.#reportMissing(volume, hashes), next }
   }
 

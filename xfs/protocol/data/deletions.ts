@@ -29,14 +29,14 @@ export function withoutJournals(entries: readonly TrashEntry[]): TrashEntry[] {
 }
 
 /** Reports whether a database still needed a journal when it was deleted, as it does after a crash. */
-export function belongsTo({ id, path, reason, remover, idleMs = 0 }: TrashEntry, database: TrashEntry): boolean {
-  if (reason !== 'removed' || remover === REMOVED_BY_CREATOR || (database.version ?? 0) > id) return false
+export function belongsTo({ id, path, reason, remover, idleMs }: TrashEntry, database: TrashEntry): boolean {
+  if (reason !== 'removed' || remover === REMOVED_BY_CREATOR || database.version > id) return false
   if (id > database.id || (remover !== undefined && remover === database.remover)) return true
   // Replaying a write-ahead log that has been checkpointed changes nothing.
   return !path.endsWith('-journal') || idleMs > PAUSE_MS
 }
 
-function isScratch({ remover, idleMs = 0 }: TrashEntry): boolean {
+function isScratch({ remover, idleMs }: TrashEntry): boolean {
   return remover === REMOVED_BY_CREATOR && idleMs < PAUSE_MS
 }
 

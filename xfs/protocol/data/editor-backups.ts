@@ -23,8 +23,7 @@ export async function findLaterBackup(
   const backup = `${path}~`
   if (utf8Bytes(backup) > PATH_BYTES_MAX || utf8Bytes(backup.slice(backup.lastIndexOf('/') + 1)) > NAME_BYTES_MAX)
     return undefined
-  // Leaders before 0.4 do not report versions.
-  const isLater = (version = 0): boolean => !own || version > (own.version ?? Infinity)
+  const isLater = (version: number): boolean => !own || version > own.version
   const deleted = (await list(backup)).entries.find((entry) => entry.path === backup)
   const hasDeleted = deleted?.type === 'file' && deleted.id > (own?.id ?? 0) && isLater(deleted.version)
   const live = await findEntry(volume, backup)

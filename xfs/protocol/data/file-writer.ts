@@ -160,26 +160,20 @@ export class FileWriter {
       bytesPerS,
       signal,
     })
-    const time = modifiedMs !== undefined && (await volume.known()).format !== undefined && { modifiedMs }
     const { entry } = await volume
       .execute('entry', {
         type: 'write',
         place: { path },
         mode,
         ...uploaded,
-        ...time,
+        ...(modifiedMs !== undefined && { modifiedMs }),
         ...(ifVersion !== undefined && { ifVersion }),
       })
       .catch((thrown: unknown) => {
         abandon(volume, uploaded.map)
         throw thrown
       })
-    if (modifiedMs === undefined || entry.modifiedMs === modifiedMs) return entry
-    // An older catalog needs a second command. If that fails, the file is written all the same, and its entry says so.
-    return volume.execute('entry', { type: 'set', place: { path }, modifiedMs }).then(
-      (reply) => reply.entry,
-      () => entry,
-    )
+    return entry
   }
 
   /** Stores a stream, and returns what a command needs to make it the contents of a file. */

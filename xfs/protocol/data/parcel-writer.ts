@@ -1,7 +1,7 @@
 import { asRoostError, COMMAND_WEIGHT_MAX, weigh, type AbortSignalLike } from '../../../overlay/index.ts'
 import { ParcelTree } from '../parcel-tree.ts'
 import { PARCEL_OVERHEAD_BYTES, PARCELLED_BYTES_MAX, PARCELLED_COUNT_MAX, packParcel } from '../parcel.ts'
-import { PARCEL_FORMAT, type Note } from '../catalog/index.ts'
+import type { Note } from '../catalog/index.ts'
 import { ENCRYPTION_OVERHEAD_BYTES, OBJECT_BYTES_MAX } from '../objects.ts'
 import type { StoreOffer } from '../placement.ts'
 import type { ChunkCipher } from './cipher.ts'
@@ -13,8 +13,6 @@ import type { VolumeSession } from './volume-session.ts'
 
 /** What a file adds to a command besides its path, and what the command needs besides its files. */
 const WEIGHT = { file: 170, rest: 4_096 } as const
-/** Fewer files than this are no reason to raise an older volume's format. */
-const UPGRADE_COUNT_MIN = 32
 
 export interface SmallFile {
   readonly path: string
@@ -65,7 +63,7 @@ export class ParcelWriter {
   ): Promise<(StoredObject | undefined)[]> {
     const { host } = this.#dependencies
     const stored = chunks.map((): StoredObject | undefined => undefined)
-    const target = chunks.length > 1 && (await this.#targetOf(volume, { mayUpgrade: false }))
+    const target = chunks.length > 1 && (await this.#targetOf(volume))
     if (!target) return stored
     let parcelBytes = 0
     const taken = chunks.flatMap((bytes, at) => {
@@ -90,7 +88,7 @@ export class ParcelWriter {
     files: readonly SmallFile[],
     signal: AbortSignalLike,
   ): Promise<readonly ParcelOutcome[] | undefined> {
-    const target = await this.#targetOf(volume, { mayUpgrade: files.length >= UPGRADE_COUNT_MIN })
+    const target = await this.#targetOf(volume)
     if (!target) return undefined
     const objects = new Map<string, Uint8Array>()
     const listed = files.map(({ bytes, ...file }) => {
@@ -113,10 +111,7 @@ export class ParcelWriter {
   }
 
   /** Returns where a parcel can go, or undefined if the volume or its stores cannot take one now. */
-  async #targetOf(
-    volume: VolumeSession,
-    { mayUpgrade }: { readonly mayUpgrade: boolean },
-  ): Promise<Target | undefined> {
+  async #targetOf(volume: VolumeSession): Promise<Target | undefined> {
     const [info, cipher] = await Promise.all([volume.known(), volume.cipher()])
     const stores = this.#dependencies.stores.matching(info.where)
     const offers = await stores.offers()
@@ -124,7 +119,6 @@ export class ParcelWriter {
     // A write that leaves a single copy has to say so.
     const neededCount = Math.max(info.quorumCount, Math.min(2, info.copiesCount))
     if (info.isOffline || reachable.length < neededCount) return
-    if ((info.format ?? 1) < PARCEL_FORMAT && !(mayUpgrade && (await upgrade(volume)))) return
     return { cipher, offers, neededCount }
   }
 
@@ -166,18 +160,6 @@ async function commit(volume: VolumeSession, command: WriteFiles): Promise<reado
     const { code, certain } = asRoostError(thrown)
     if ((certain && code !== 'GROUP_UNREACHABLE') || (await volume.known()).allowsOffline) return undefined
     throw thrown
-  }
-}
-
-/** Raises a volume's format. Returns false if a replica is too old, or the member may not. */
-async function upgrade(volume: VolumeSession): Promise<boolean> {
-  try {
-    await volume.execute('done', { type: 'upgrade', format: PARCEL_FORMAT })
-    await volume.info()
-    return true
-  } catch {
-    // Writing the files by themselves reports any problem that matters.
-    return false
   }
 }
 

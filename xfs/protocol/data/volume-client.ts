@@ -13,8 +13,6 @@ import { CAPABILITY_MS, type Capability } from '../capability.ts'
 import {
   catalogReply,
   DELEGATION_MS,
-  formatOf,
-  STORAGE_COMMANDS,
   withMemberNames,
   type CatalogCommand,
   type CatalogQuery,
@@ -171,10 +169,6 @@ export class Volume {
     command: CatalogCommand,
     signal?: AbortSignalLike,
   ): Promise<ReplyOf<Type>> {
-    // The sender of a `borrow` may not upgrade yet. An older leader drops its renewal, and finds the grant expired.
-    const raisesFormat =
-      ['upgrade', 'borrow', 'begin-merge'].includes(command.type) || STORAGE_COMMANDS.has(command.type)
-    if (!raisesFormat && formatOf(command) > 1) await this.#upgradeFor(command)
     try {
       const send = (sent: CatalogCommand): Promise<CatalogReply> =>
         this.#catalog.execute(sent, { timeoutMs: ASK_MS, ...(signal && { signal }) })
@@ -182,14 +176,6 @@ export class Volume {
     } catch (thrown) {
       throw this.#explain(thrown, command.by)
     }
-  }
-
-  /** Raises the format with a command of its own, which an older leader rejects. It would silently drop new fields. */
-  async #upgradeFor(command: CatalogCommand): Promise<void> {
-    const format = formatOf(command)
-    if (((await this.known()).format ?? 1) >= format) return
-    await this.execute('done', { type: 'upgrade', by: command.by, atMs: command.atMs, format })
-    await this.info()
   }
 
   /** Runs a request. If it reaches a directory that is delegated to a mount, recalls the delegation and waits for it. */

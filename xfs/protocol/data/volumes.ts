@@ -15,10 +15,7 @@ import {
 } from '../../../overlay/index.ts'
 import {
   type Catalog,
-  CATALOG_FORMAT,
   creationRequest,
-  HISTORY_FORMAT,
-  MOUNT_FORMAT,
   SECRET_BYTES,
   type CatalogCommand,
   type CatalogHost,
@@ -270,7 +267,7 @@ export class Volumes {
     try {
       await this.#configure(volume, found, { goal, isQuorumAuto, trashMs, where, allowsOffline })
     } catch (thrown) {
-      // Without its settings, the volume could be open, store data on any machine, or only seem to work offline or keep a trash.
+      // Without its settings, the volume could store data on any machine, or only seem to work offline or keep a trash.
       await volume
         .execute('done', { type: 'remove-volume', by, atMs: found.atMs, id: found.id })
         .catch((cause: unknown) => {
@@ -290,21 +287,13 @@ export class Volumes {
     return volume.info()
   }
 
-  /** Applies the settings that `found` cannot carry, because older replicas would drop them. */
+  /** Applies the settings that `found` does not carry. */
   async #configure(volume: Volume, found: CatalogCommand, policy: Partial<VolumePolicy>): Promise<void> {
     const { by, atMs } = found
     const { goal, isQuorumAuto, trashMs = TRASH_MS, where, allowsOffline } = policy
-    const trash = (await this.#useNewestFormat(volume, found)) >= HISTORY_FORMAT && { trashMs }
     const required = { ...(where && { where }), ...(allowsOffline && { allowsOffline }) }
     if (where || allowsOffline) await volume.execute('done', { type: 'set-policy', by, atMs, ...required })
-    if (!goal) return
-    try {
-      await setGoal(volume, { type: 'set-goal', by, atMs, goal, ...trash }, isQuorumAuto)
-    } catch (error) {
-      if (isOutage(error)) throw error
-      // If a replica is too old for this, the volume keeps its number of copies and `roost doctor` says when to raise it.
-      this.#host.log.info({ volume: volume.name, error }, 'this volume will not gain copies by itself')
-    }
+    if (goal) await setGoal(volume, { type: 'set-goal', by, atMs, goal, trashMs }, isQuorumAuto)
   }
 
   /** Runs `found` in a new or empty catalog. Starts again if the empty one is dissolved first. */
@@ -319,20 +308,6 @@ export class Volumes {
         if (asRoostError(thrown).code !== 'VOLUME_NOT_FOUND' || runtime.nowMs > untilMs) throw thrown
       }
     }
-  }
-
-  /** Raises a new volume to the newest format that all its replicas read, and returns it. */
-  async #useNewestFormat(volume: Volume, { by, atMs }: CatalogCommand): Promise<number> {
-    for (let format = CATALOG_FORMAT; format >= MOUNT_FORMAT; format--)
-      try {
-        await volume.execute('done', { type: 'upgrade', by, atMs, format })
-        return format
-      } catch (error) {
-        if (isOutage(error)) throw error
-        this.#host.log.info({ volume: volume.name, format, error }, 'this volume cannot use a catalog format yet')
-        if (asRoostError(error).code !== 'CATALOG_OUTDATED') break
-      }
-    return 1
   }
 
   /** Creates the replica group for a catalog. Reuses a group that a crash has left without a volume. */
@@ -371,7 +346,7 @@ export class Volumes {
   }
 }
 
-/** Sets a new volume's goal. Its quorum stays fixed if an older replica or the grid's policy rules out an automatic one. */
+/** Sets a new volume's goal. Its quorum stays fixed if the grid's policy rules out an automatic one. */
 async function setGoal(
   volume: Volume,
   command: CatalogCommand & { type: 'set-goal' },
@@ -380,13 +355,9 @@ async function setGoal(
   try {
     await volume.execute('done', { ...command, ...(isQuorumAuto && { isQuorumAuto }) })
   } catch (thrown) {
-    if (!isQuorumAuto || isOutage(thrown)) throw thrown
+    if (!isQuorumAuto || asRoostError(thrown).code !== 'DENIED') throw thrown
     await volume.execute('done', command)
   }
-}
-
-function isOutage(thrown: unknown): boolean {
-  return asRoostError(thrown).code === 'GROUP_UNREACHABLE'
 }
 
 /** Returns 12 random hex digits, which distinguish a volume from earlier ones with the same name. */

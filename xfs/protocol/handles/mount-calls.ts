@@ -47,15 +47,13 @@ export interface MountedVolume extends Required<Pick<Tuning, 'consistency'>> {
   readonly inodesCount: number
   /** Whether the volume counts against a quota of its owner, which `freeBytes` does not reflect. */
   readonly hasOwnerQuota: boolean
-  /** The catalog's format. Older daemons omit it and the following fields. */
-  readonly format?: number | undefined
-  readonly hasQuota?: boolean
+  readonly hasQuota: boolean
   /** Whether the volume is unencrypted. */
   readonly isPlain?: boolean
   /** The free space of the stores alone. */
-  readonly storableBytes?: number
+  readonly storableBytes: number
   /** The free space for `df`. It counts the volume's trash, and so is only an estimate. */
-  readonly availableBytes?: number
+  readonly availableBytes: number
   /** Where this mount may keep journals for the daemon to replay. Without it, every `close` commits. */
   readonly journals?: { readonly directory: string; readonly member: PeerId }
 }

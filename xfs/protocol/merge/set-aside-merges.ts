@@ -9,7 +9,7 @@ import {
   type MergeNote,
   type SetAsideBranch,
 } from '../../../overlay/index.ts'
-import { MERGE_FORMAT, ROOT, type Catalog } from '../catalog/index.ts'
+import { ROOT, type Catalog } from '../catalog/index.ts'
 import {
   earlierVersions,
   nodeName,
@@ -172,14 +172,12 @@ export class SetAsideMerges {
     const { host, volumes, records } = this.#dependencies
     const branches = host.groups.recovery?.branches
     const { name } = splitGroupId(id)
-    const info = await volumes.of(name).info()
-    const { owner } = info
+    const { owner } = await volumes.of(name).info()
     const acting =
       member?.id === owner ? member : { id: owner, isFormerReplica: true, ...(member?.key && { key: member.key }) }
     const volume = new VolumeSession(volumes.of(name), { ...acting, bypassesBranch: true }, host)
-    const merged =
-      (info.format ?? 0) >= MERGE_FORMAT ? await volume.query('merged', { type: 'merged', source: id }) : undefined
-    const states = (await branches?.read(id, merged?.ends)) as SetAsideBranch<Catalog> | undefined
+    const merged = await volume.query('merged', { type: 'merged', source: id })
+    const states = (await branches?.read(id, merged.ends)) as SetAsideBranch<Catalog> | undefined
     if (!states) return undefined
     const before = [...this.#unsaved.values(), ...this.#records()].find(
       (one) => one.id === id && one.lastIndex === states.lastIndex,
@@ -232,7 +230,7 @@ export class SetAsideMerges {
       { volume, reader, writer, signal },
     )
     // Other machines with the same changes would repeat them, and undo what people have done since.
-    if (report.refused.length === 0 && ((await volume.info()).format ?? 0) >= MERGE_FORMAT)
+    if (report.refused.length === 0)
       await volume.execute('done', { type: 'end-merge', source: id, lastIndex, lastTerm })
     const undone = report.undoneRemovals.map(({ path, removedBy }) =>
       removedBy === 'branch'

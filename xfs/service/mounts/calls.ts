@@ -4,7 +4,6 @@ import { makePrivateDirectory } from '../../../lib/common/disk/index.ts'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import {
   asRoostError,
-  BoundedMap,
   disposable,
   free,
   isOwner,
@@ -15,9 +14,7 @@ import {
 } from '../../../overlay/index.ts'
 import {
   AMPLE_BYTES,
-  CATALOG_FORMAT,
   deadlineOf,
-  MOUNT_FORMAT,
   mountCall,
   OBJECT_BYTES_MAX,
   UPLOADED_COUNT_MAX,
@@ -44,8 +41,6 @@ const CALL_BYTES_MAX = 131_072
 const GRANTS_COUNT_MAX = 256
 /** How old the stores' free space may be, and how long a mount waits for newer figures. */
 const FREE_SPACE = { ampleMs: 15_000, scarceMs: 500, waitMs: 1_000 } as const
-/** How often the upgrade of a mounted volume's catalog is retried. */
-const UPGRADE = { intervalMs: 30_000, volumesCountMax: 256 } as const
 
 export interface MountDependencies extends Omit<FilesDependencies, 'host'> {
   readonly host: Pick<DataHost, 'runtime' | 'trust' | 'quotas' | 'sleep' | 'log'>
@@ -58,8 +53,6 @@ type RouteContext = Context<RouteBindings>
 const grantShape = shape.record({ member: shape.peerId, grant: keyedVolumeGrantShape })
 /** The members of the grants whose signatures have been verified, by grid, volume and header. */
 const verified = new Map<string, Member>()
-/** When each volume's upgrade was last retried. */
-const retriedMs = new BoundedMap<string, number>(UPGRADE.volumesCountMax)
 
 export async function answerCall(
   dependencies: MountDependencies,
@@ -77,9 +70,10 @@ export async function answerCall(
       // The daemon cannot read a guest's files. A job's next attempt may start elsewhere before a replay.
       const isOwn = isOwner(context.env.caller) && context.req.header(GRANT_HEADER) === undefined
       const { isPlain } = await volume.cipher()
-      const mayJournal = isOwn && (described.format ?? 0) >= 4 && isPlain
+      const mayJournal = isOwn && !described.isStale && isPlain
       const journals = { directory: keeper.directory, member: volume.memberId }
-      return encoded({ ...described, isPlain, ...(mayJournal && { journals }) })
+      // A job's mount can outlive an upgrade from 0.4. Without `format`, it would stop reserving quota and locking directories.
+      return encoded({ ...described, format: 6, isPlain, ...(mayJournal && { journals }) })
     }
     case 'mount-view':
       return encoded(await volume.query('mount-view', call))
@@ -175,25 +169,8 @@ function explainReclaimed(cause: unknown, changes: readonly MountChange[]): neve
 
 /** Does what a new mount benefits from, but can work without. */
 async function prepareMount(volume: VolumeSession, keeper: JournalKeeper): Promise<void> {
-  await upgrade(volume, await volume.known())
   await makePrivateDirectory(keeper.directory).catch(() => {})
   await keeper.replayFor(volume)
-}
-
-function retryUpgrade(volume: VolumeSession, info: VolumeInfo, nowMs: number): void {
-  if ((info.format ?? 0) >= CATALOG_FORMAT || nowMs - (retriedMs.get(info.id) ?? -Infinity) < UPGRADE.intervalMs) return
-  retriedMs.renew(info.id, nowMs)
-  void upgrade(volume, info)
-}
-
-/** Before format 4, a mount cannot tell that an open file was replaced. Before format 5, it has no read leases. */
-async function upgrade(volume: VolumeSession, { format: current = 0 }: VolumeInfo): Promise<void> {
-  try {
-    for (let format = Math.max(4, current + 1); format <= CATALOG_FORMAT; format++)
-      await volume.execute('done', { type: 'upgrade', format })
-  } catch {
-    // A replica is too old.
-  }
 }
 
 /** Returns a volume's policy and space for a mount. */
@@ -205,7 +182,6 @@ export async function describeVolume(
   const {
     id,
     owner,
-    format,
     usedBytes,
     inodesCount,
     consistency = 'close-to-open',
@@ -214,10 +190,10 @@ export async function describeVolume(
     reservations = [],
   } = info
   await volume.cipher()
-  if (volume.isStale)
-    return { id, consistency, usedBytes, inodesCount, freeBytes: 0, hasOwnerQuota: false, isStale: true }
-  if (format === undefined) await volume.execute('done', { type: 'upgrade', format: MOUNT_FORMAT })
-  retryUpgrade(volume, info, host.runtime.nowMs)
+  if (volume.isStale) {
+    const space = { freeBytes: 0, availableBytes: 0, storableBytes: 0, hasQuota: false, hasOwnerQuota: false }
+    return { id, consistency, usedBytes, inodesCount, ...space, isStale: true }
+  }
   const reservedBytes = reservations.reduce((sum, { bytes }) => sum + bytes, 0)
   const storableBytes = await (info.isOffline ? measureOwnStore : measureStores)({ host, stores }, info)
   const withinQuota = (bytes: number): number =>
@@ -233,7 +209,6 @@ export async function describeVolume(
     storableBytes,
     hasQuota: quotaBytes < Infinity,
     hasOwnerQuota,
-    format,
     ...(info.isOffline && { isOffline: true }),
   }
 }

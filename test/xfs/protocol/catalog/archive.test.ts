@@ -162,10 +162,9 @@ test('lets a node store objects for no member only while it has a freed map to r
   expect(permit('write')).toThrow()
 })
 
-test('needs format 6, and adds nothing to the Raft snapshots of other catalogs', () => {
+test('adds nothing to the Raft snapshots of other catalogs', () => {
   const tablesOf = ({ catalog }: CatalogFixture) => Array.from(catalog.snapshot(), (chunk: any) => chunk.table)
-  const fixture = new CatalogFixture({ host: { replicaFormats: () => [5] } })
+  const fixture = new CatalogFixture()
   fixture.write('/a', 1)
-  expect(() => archive(fixture, '/a')).toThrow(withCode('CATALOG_OUTDATED'))
   expect(Math.max(...tablesOf(fixture))).toBeLessThan(Math.max(...tablesOf(freed())))
 })

@@ -1,3 +1,4 @@
+import { StoredCatalog } from '../../../../migrations/catalog/index.ts'
 import {
   GENERATION_STRIDE,
   seededRng,
@@ -8,7 +9,6 @@ import {
 import { SimulatedCrypto } from '../../../../sim/engine/crypto.ts'
 import { drawPeerId } from '../../../../sim/engine/peer-ids.ts'
 import {
-  Catalog,
   USE_ACTION,
   type CatalogCommand,
   type CatalogHost,
@@ -53,7 +53,7 @@ export interface CatalogFixtureOptions {
 
 /** Drives a catalog directly, as its Raft log would. `OWNER` and `OTHER` have both authorised the node `STORE`. */
 export class CatalogFixture {
-  readonly catalog: Catalog
+  readonly catalog: StoredCatalog
   #index = 0
   #atMs = 0
 
@@ -64,7 +64,7 @@ export class CatalogFixture {
     host,
     ...policy
   }: CatalogFixtureOptions = {}) {
-    this.catalog = new Catalog({
+    this.catalog = new StoredCatalog({
       runtime: {
         self: STORE,
         wallMs: 0,

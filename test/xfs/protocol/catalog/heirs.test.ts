@@ -7,9 +7,9 @@ const HEIR = drawPeerId(seededRng(2))
 const coded = (code: string): unknown => expect.objectContaining({ code })
 
 /** Returns a catalog in which each member has a private file, named after their id, in a sticky directory. */
-function setUp(isOutdated = false) {
+function setUp() {
   const handovers = new Map<string, { heir: string }>()
-  const fixture = new CatalogFixture({ host: { handovers: () => handovers, hasOutdatedReplica: () => isOutdated } })
+  const fixture = new CatalogFixture({ host: { handovers: () => handovers } })
   fixture.execute({ type: 'vouch', by: HEIR, word: signAuthorization(HEIR) })
   fixture.execute({ type: 'set', place: { path: '/' }, mode: 0o1777 })
   for (const by of [OWNER, OTHER, HEIR]) {
@@ -51,9 +51,8 @@ test('a volume moves, also on a replica that was offline, and moves back when th
   expect(configure).toThrow(coded('EPERM'))
 })
 
-test('refuses a handover that is not in the roster, or that a replica could not apply', () => {
-  const { fixture, handovers, follow } = setUp(true)
+test('refuses a handover that is not in the roster', () => {
+  const { fixture, handovers } = setUp()
   handovers.set(OWNER, { heir: HEIR })
   expect(() => fixture.execute({ type: 'set-heir', member: OWNER, heir: OTHER })).toThrow(coded('DENIED'))
-  expect(follow).toThrow('older roost')
 })

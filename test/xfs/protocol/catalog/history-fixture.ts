@@ -3,11 +3,26 @@ import { CatalogFixture, OWNER } from './catalog-fixture.ts'
 
 export const DAY_MS = 86_400_000
 
-/** A catalog with a trash. */
+/** A catalog with a trash. With a `format` below 6, its entries lack what that format did not record. */
 export class History extends CatalogFixture {
-  constructor() {
+  readonly #format: number
+
+  constructor(format = 6) {
     super()
+    this.#format = format
     this.execute({ type: 'set-policy', trashMs: DAY_MS })
+  }
+
+  override execute(...request: Parameters<CatalogFixture['execute']>): ReturnType<CatalogFixture['execute']> {
+    const reply = super.execute(...request)
+    const { trash } = this.catalog.rows.history
+    // The base class runs commands before this one has its fields.
+    if (trash.size > 0 && this.#format < 6)
+      for (const [key, { directory: _directory, successor: _successor, remover: _remover, ...former }] of [
+        ...trash.entriesFrom(''),
+      ])
+        trash.set(key, former)
+    return reply
   }
 
   mkdir(path: string, mode = 0o755): void {

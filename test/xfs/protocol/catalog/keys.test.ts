@@ -356,16 +356,9 @@ test('a page from the middle of a large directory reads only its own entries', (
   expect(reads.mock.calls.length).toBeLessThan(50)
 })
 
-test('parts and bucket names are refused until all replicas read format 4', () => {
-  const formats = [4, 3]
-  const bucket = new BucketFixture({ host: { replicaFormats: () => formats } })
-  const changes = [
-    () => bucket.put('a', 1, { note: { ...note, parts: 'parts' } }),
-    () => bucket.execute({ type: 'set-policy', bucket: 'a.b' }),
-  ]
-  bucket.put('a', 1)
-  for (const change of changes) expect(change).toThrow(failure('CATALOG_OUTDATED'))
-  formats[1] = 4
-  for (const change of changes) change()
+test("records an object's parts and a volume's bucket name", () => {
+  const bucket = new BucketFixture()
+  bucket.put('a', 1, { note: { ...note, parts: 'parts' } })
+  bucket.execute({ type: 'set-policy', bucket: 'a.b' })
   expect([bucket.open('a').note?.parts, bucket.catalog.volume?.bucket]).toEqual(['parts', 'a.b'])
 })

@@ -67,11 +67,8 @@ test('a grant must be presented daily, and expires with the others signed on the
   expect([mayLook(fixture), mayLook(fixture, another)]).toEqual([true, false])
 })
 
-test('a renewal gives one node another day with an expired grant, if all replicas read it', () => {
-  let format = 4
-  const fixture = new CatalogFixture({
-    host: { verifyRenewal: (_, use) => use.node === node, replicaFormats: () => [format] },
-  })
+test('a renewal gives one node another day with an expired grant', () => {
+  const fixture = new CatalogFixture({ host: { verifyRenewal: (_, use) => use.node === node } })
   const borrow = { type: 'borrow', loan: signGrant(OWNER), by: OWNER, atMs: 0 } as const
   const renew = (peer: PeerId): void => {
     const command = { ...borrow, renewal: Uint8Array.of(1) }
@@ -80,8 +77,6 @@ test('a renewal gives one node another day with an expired grant, if all replica
   }
   fixture.execute(borrow, node)
   fixture.advance(200 * DAY_MS)
-  expect(() => renew(node)).toThrow('older or unknown roost version')
-  format = 5
   expect(() => renew(another)).toThrow('cannot verify the renewal')
   renew(node)
   expect([mayLook(fixture), mayLook(fixture, another)]).toEqual([true, false])

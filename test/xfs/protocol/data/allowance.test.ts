@@ -262,7 +262,7 @@ test('a machine that took over a catalog while its volume was being created know
   const volume = creator.volumes.of('new')
   const execute = volume.execute.bind(volume)
   vi.spyOn(volume, 'execute').mockImplementation(async (type, command) => {
-    if (command.type === 'upgrade') {
+    if (command.type === 'set-policy') {
       await creator.groups.client('volume', 'new', (reply) => reply).handOver(successor.self, { timeoutMs: 5_000 })
       await creator.sleep(2_000)
     }

@@ -90,7 +90,6 @@ test('a new volume whose placement cannot be set is removed, so that its name is
 })
 
 test.each([
-  [['upgrade'], 'no quorum', 'VOLUME_NOT_FOUND'],
   [['set-goal'], 'no quorum', 'VOLUME_NOT_FOUND'],
   [['set-goal', 'remove-volume'], 'was created, but some settings were not applied', undefined],
 ])('an outage during %s does not pass off a volume without a trash as complete', async (types, message, code) => {

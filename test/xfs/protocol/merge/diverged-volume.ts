@@ -1,3 +1,4 @@
+import type { StoredCatalog } from '../../../../migrations/catalog/index.ts'
 import { Abort, type PeerId } from '../../../../overlay/index.ts'
 import type { FileDaemon } from '../../../../sim/files/index.ts'
 import {
@@ -146,7 +147,7 @@ async function edit(side: VolumeFixture, act: Edit | undefined): Promise<void> {
 }
 
 function copyCatalog({ grid }: VolumeFixture): Catalog {
-  const [{ catalog }] = grid.daemons.flatMap(({ volumes }) => volumes.led()) as [{ catalog: Catalog }]
+  const catalog = grid.daemons.flatMap(({ volumes }) => volumes.led())[0]!.catalog as StoredCatalog
   const copy = catalog.blank()
   const load = copy.restore()
   for (const chunk of catalog.snapshot()) load(chunk)

@@ -19,12 +19,12 @@ const partNumber = shape.integer(1, PARTS_COUNT_MAX)
 /**
  * What the S3 gateway records about one version of a file: its entity tag, and its checksum and metadata. The catalog
  * does not interpret the note, and drops it when the contents change. `parts` has the sizes and checksums of a
- * multipart object's parts, and needs format 4.
+ * multipart object's parts.
  */
 export const noteShape = shape.record({ tag, details: shape.optional(details), parts: shape.optional(details) })
 export type Note = ShapeOf<typeof noteShape>
 
-/** The name of a volume's bucket, if that is not a valid volume name. It needs format 4. */
+/** The name of a volume's bucket, if that is not a valid volume name. */
 export const bucketName = shape.optional(shape.text(63))
 
 export const multipartShape = shape.record({
@@ -66,7 +66,7 @@ export function bucketCommands<Data extends object>(data: Shape<Data>) {
         parts: shape.record({ version: number, chosen: shape.bytes(PARTS_COUNT_MAX / 8 + 1) }),
       }),
       note: noteShape,
-      /** The mode of a new file, if not 644. It needs format 6. */
+      /** The mode of a new file, if not 644. */
       mode: shape.optional(shape.integer(0, 0o777)),
       modifiedMs: optionalNumber,
       ifVersion: optionalNumber,

@@ -19,12 +19,10 @@ export function pendingHeirs({ volume, peers, host }: CatalogState): HeirChange[
   })
 }
 
-/** On the leader, throws unless its roster calls for this change and every replica understands it. */
+/** On the leader, throws unless its roster calls for this change. */
 export function admitHeir(state: CatalogState, { member, heir }: HeirChange): void {
   if (!pendingHeirs(state).some((change) => change.member === member && change.heir === heir))
     throw new RoostError('DENIED', "the grid's roster does not call for this handover")
-  if (state.host.hasOutdatedReplica?.(state.requireVolume().id))
-    throw new RoostError('CONFLICT', 'a catalog replica runs an older roost, which cannot apply a handover')
 }
 
 export function setHeir(state: CatalogState, { member, heir }: HeirChange): CatalogReply {

@@ -75,7 +75,7 @@ function looksUnchanged(old: Inode, { sizeBytes, modifiedMs, note }: CommandOf<'
   return sizeBytes > 0 && old.sizeBytes === sizeBytes && old.modifiedMs === modifiedMs && old.note?.tag !== note.tag
 }
 
-/** Refuses to delete through a link. The leader does so alone, because replicas before 0.4 follow the link. */
+/** Refuses to delete through a link. Only the leader checks this, because logs of 0.3 and earlier have such commands. */
 export function admitDeleteKey(state: CatalogState, { key, by }: CommandOf<'delete-key'>, peer?: PeerId): void {
   try {
     requireNoDirectoryLink(state, key, state.peers.find(by) ?? -1)

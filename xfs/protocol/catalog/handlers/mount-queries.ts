@@ -119,9 +119,7 @@ function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): Vi
       if (name && tree.entry(name.at ?? ROOT, name.path) !== inode) throw posixError('ESTALE', name.path)
       if (isWrite) requireReplaceable(state, { place: { at: inode, path: '' }, sizeBytes: 0 }, by)
       if (isRead) tree.require('read', inode, by, path)
-      // An older mount would retry an unknown code until its timeout.
-      const code = keepsContents === undefined ? 'EACCES' : 'FILE_ARCHIVED'
-      if (keepsContents ?? isRead) state.maps.requireUnfreed(tree.inode(inode).map, name?.path ?? '', code)
+      if (keepsContents) state.maps.requireUnfreed(tree.inode(inode).map, name?.path ?? '')
       return isRead ? contentsOf(viewer, inode) : {}
     }
     case 'conflict': {

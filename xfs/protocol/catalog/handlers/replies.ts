@@ -80,7 +80,6 @@ export function describeVolume(
     .map((one) => ({ ...describeDeadline(state, one), bytes: one.bytes }))
   return {
     ...volume,
-    format: 6,
     owner: state.ownerId(owner),
     ...(heirs?.[owner] !== undefined && { creator: state.peers.peerOf(owner) }),
     inodesCount: state.rows.inodes.size,

@@ -5,8 +5,8 @@ import { ClosedEntry, ROOT } from '../tree.ts'
 import type { CatalogState } from './state.ts'
 
 /**
- * Throws `EACCES` if a command reads from a snapshot and its member may not enter the live root. The leader checks this
- * alone, because replicas before 0.4 would apply the command.
+ * Throws `EACCES` if a command reads from a snapshot and its member may not enter the live root. Only the leader checks
+ * this, because logs of 0.3 and earlier have such commands.
  */
 export function admitSnapshotSource(state: CatalogState, command: CatalogCommand, peer?: PeerId): void {
   const source = sourceOf(command)

@@ -38,8 +38,6 @@ const SKIPPED_INODES_COUNT = 2 ** 26
  * state.
  */
 export interface CatalogHost {
-  /** Reports whether all replicas that are still in the grid know the `dissolve` command. */
-  canDissolve?(volume: string): boolean
   readonly runtime: Pick<Runtime, 'self' | 'nowMs' | 'wallMs' | 'crypto'>
   /** The fingerprint of the grid's authority. */
   readonly vo: string
@@ -53,14 +51,6 @@ export interface CatalogHost {
     | undefined
   readonly verifyRenewal?: GrantRenewer['verify']
   readonly handovers?: (() => ReadonlyMap<PeerId, { readonly heir: PeerId }>) | undefined
-  /** Returns whether a replica runs the first release, which would skip newer commands and diverge. */
-  hasOutdatedReplica?(volume: VolumeId): boolean
-  /** Returns the newest format that each replica reads, or undefined where that is unknown. */
-  replicaFormats?(volume: VolumeId): readonly (number | undefined)[]
-  /** Returns whether a store may have objects that only a set-aside replica of the catalog refers to. */
-  mayHoldSetAside?(volume: VolumeId, store: PeerId): boolean
-  /** Has the stores confirm the objects of a command; see data/receipt-renewals.ts. */
-  renewReceipts?(command: CatalogCommand, id: string, fence: number): CatalogCommand | 'busy' | undefined
   /** Brings the objects of a command to an automatic write quorum if it can; see data/auto-quorum.ts. */
   completeQuorum?(command: CatalogCommand, id: string, authorize: () => void): CatalogCommand | 'busy' | undefined
   /** Returns the nodes that replicate the volume's catalog. */

@@ -13,7 +13,7 @@ import { addLink, createInode, renameEntry } from './tree-commands.ts'
 /** How much of a name is kept when its entry is moved aside. The suffix then still fits. */
 const STEM_BYTES_MAX = 220
 
-/** Applies today's permissions. The leader does so alone, because replicas before 0.4 know only the recorded ones. */
+/** Applies today's permissions. Only the leader does, because logs of 0.3 were applied with the recorded ones. */
 export function admitUndelete(state: CatalogState, { by, ids, place, to }: CommandOf<'undelete'>): void {
   const [lineage, member] = [new Lineage(state), state.peers.find(by) ?? -1]
   const batch = ids.flatMap((id) => state.trash.get(id) ?? [])
