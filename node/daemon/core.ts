@@ -110,9 +110,11 @@ export class DaemonCore implements Core {
         name: node.name,
         state: node.state,
         lastSeenAtMs: lastSeenAtMs(node, network.runtime),
+        ...(node.protocol !== undefined && { protocol: node.protocol }),
       }))
     const { isTurnedAway } = this.#parts.link
     if (isTurnedAway) warnings.push(`${TURNED_AWAY.detail}; see \`roost doctor\``)
+    for (const { message, hint } of this.#parts.otherVersions.mismatches()) warnings.push(`${message}; ${hint}`)
     const unreachedPeers = isTurnedAway ? [] : this.#parts.reconnection.unreached()
     return {
       id: network.self,

@@ -14,7 +14,7 @@ import type { NodeStateStore } from './state-store.ts'
 import type { SelfDescription } from './self-description.ts'
 import { startClientDiscovery, type ClientDiscovery } from '../gateway/index.ts'
 import type { DaemonOptions } from './options.ts'
-import type { KnownNodes } from './presence/index.ts'
+import type { KnownNodes, OtherVersions } from './presence/index.ts'
 
 interface DiscoveryParts {
   readonly options: Pick<DaemonOptions, 'name' | 'isClient' | 'plugins' | 'ticket' | 'discovery' | 'idleConnections'>
@@ -22,6 +22,7 @@ interface DiscoveryParts {
   readonly self: SelfDescription
   readonly stateStore: NodeStateStore
   readonly remembered: KnownNodes
+  readonly otherVersions: OtherVersions
   readonly network: Network
   readonly vo: JoinedGrid['vo']
   readonly log: Log
@@ -80,6 +81,7 @@ async function startGossip({
   self,
   stateStore,
   remembered,
+  otherVersions,
   network,
   vo,
   log,
@@ -88,7 +90,7 @@ async function startGossip({
     {
       host: network,
       links: network,
-      remembered,
+      remembered: otherVersions,
       onAddress: (peer, addresses) => network.know(peer, addresses),
       store: (kept) => void stateStore.saveDiscovery(kept),
       isRemoved: (peer) => vo.roster.view.isGone(peer),

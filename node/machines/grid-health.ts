@@ -1,7 +1,7 @@
 import type { NodeInfo } from '../../overlay/contract/index.ts'
 import { boundedJson } from '../../lib/http/index.ts'
 import { timeText } from '../../lib/terminal/index.ts'
-import { isAway, lastSeenAtMs } from '../../overlay/index.ts'
+import { isAway, lastSeenAtMs, protocolMismatch } from '../../overlay/index.ts'
 import type { Network } from '../net/index.ts'
 import { doctorReplySchema, type Core, type DoctorReply, type GridDoctorReply } from '../api/index.ts'
 import type { SurveyDependencies } from './survey.ts'
@@ -71,6 +71,10 @@ export class GridHealth {
   }
 
   #explainSilence(node: NodeInfo): Check {
+    if (node.protocol !== undefined) {
+      const { message, hint } = protocolMismatch(node.name, node.protocol)
+      return { name: 'daemon', state: 'failed', detail: message, hint }
+    }
     if (isAway(node))
       return {
         name: 'daemon',

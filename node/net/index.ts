@@ -1,11 +1,7 @@
 export {
   describeAddress,
-  mismatchHint,
-  nameOf,
-  versionsText,
   type Admission,
   type Admitted,
-  type VersionMismatch,
   type Network,
   type NetworkDependencies,
   type NetworkOptions,

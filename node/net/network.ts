@@ -31,8 +31,6 @@ import {
   Counters,
   abortConnection,
   Subnets,
-  Versions,
-  type VersionMismatch,
   type ConnectionPath,
   type ClosestAmong,
   type Network,
@@ -59,6 +57,7 @@ import {
   Gate,
   guardStreams,
   JOIN_PROTOCOL,
+  PeerVersions,
   JoinServer,
   PeerScorer,
 } from './admission/index.ts'
@@ -108,11 +107,7 @@ export async function createNetwork(
     counters,
     disconnect: (peer, reason) => network.disconnect(peer, reason),
   })
-  const versions = new Versions({
-    nowMs: () => runtime.nowMs,
-    onMismatch: ({ peer, ours, theirs }) =>
-      log.warn({ peer, ours, theirs }, 'no protocol version in common with a peer'),
-  })
+  const versions = new PeerVersions(() => runtime.nowMs, log)
   const gate = new Gate({ log, counters, versions, admission: scorer.before(admission) })
   const subnets = new Subnets(() => runtime.nowMs)
   const node = await makeNode(options, dependencies, {
@@ -166,7 +161,7 @@ class Libp2pNetwork implements Network {
   readonly #gate: Gate
   readonly #scorer: PeerScorer
   readonly #counters: Counters
-  readonly #versions: Versions
+  readonly otherVersions: PeerVersions
   readonly #dialer: Dialer
   readonly #driver: Driver
   readonly #directory: DhtDirectory
@@ -195,7 +190,7 @@ class Libp2pNetwork implements Network {
       readonly gate: Gate
       readonly scorer: PeerScorer
       readonly counters: Counters
-      readonly versions: Versions
+      readonly versions: PeerVersions
       readonly subnets: Subnets
       readonly isClient: boolean
     },
@@ -213,10 +208,9 @@ class Libp2pNetwork implements Network {
     this.#gate = gate
     this.#scorer = scorer
     this.#counters = counters
-    this.#versions = versions
+    this.otherVersions = versions
     this.#dialer = new Dialer(libp2p, gate, {
       peerName,
-      versions,
       aroundDial: (peer, dial) => this.forwarding.aroundOrDetour(peer, dial),
       requireNotBanned: (peer) => scorer.requireNotBanned(peer),
       isNear: (host) => subnets.isNear(host),
@@ -486,10 +480,6 @@ class Libp2pNetwork implements Network {
     return this.#scorer.cutOffs()
   }
 
-  mismatches(): readonly VersionMismatch[] {
-    return this.#versions.mismatches()
-  }
-
   connected(): readonly PeerId[] {
     return this.#gate.peers()
   }
@@ -560,7 +550,7 @@ class Libp2pNetwork implements Network {
     addresses: readonly string[],
     request: Plain,
   ): Promise<{ readonly peer: PeerId; readonly reply: unknown }> {
-    return await this.#gate.whileJoining(() => askToJoin(this.#node.libp2p, addresses, request))
+    return await this.#gate.whileJoining(() => askToJoin(this.#node.libp2p, this.otherVersions, addresses, request))
   }
 
   metrics(): Readonly<Record<string, number>> {

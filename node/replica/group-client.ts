@@ -112,7 +112,7 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
       throw new RoostError('GROUP_UNREACHABLE', `${thrown.message}: it has no quorum without ${down.join(', ')}`, {
         certain: thrown.certain,
         data: { ...thrown.data, down: [...down] },
-        hint: 'switch on what is down and try again; if a machine is lost for good, run `roost recover`',
+        hint: 'switch on or upgrade what `roost nodes` does not list as alive; if a machine is lost for good, run `roost recover`',
       })
     }
   }

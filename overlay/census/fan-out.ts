@@ -7,7 +7,7 @@ export const FAN_OUT_DEFAULT = 64
 const REASON_CHARS_MAX = 500
 
 /** A node to ask. Without a state, it is assumed to be up. */
-export type AskedNode = Pick<NodeInfo, 'id'> & Partial<Pick<NodeInfo, 'name' | 'state' | 'attributes'>>
+export type AskedNode = Pick<NodeInfo, 'id'> & Partial<Pick<NodeInfo, 'name' | 'state' | 'attributes' | 'protocol'>>
 
 /** A node whose part of a result is missing. */
 export interface UnreachedNode {
@@ -50,10 +50,11 @@ export async function fanOut<Value, Node extends AskedNode>(
 
 /** Describes a node whose request failed with `thrown`. */
 export function unreachedNode(
-  { id, name, state = 'alive', attributes = {} }: AskedNode,
+  { id, name, state = 'alive', attributes = {}, protocol }: AskedNode,
   thrown: unknown,
 ): UnreachedNode {
   const named = { node: id, name: name || id }
+  if (protocol !== undefined) return { ...named, reason: 'it has another version of roost' }
   if (isAway({ state, attributes })) return { ...named, reason: 'it is away' }
   if (state === 'left') return { ...named, reason: 'it has shut down' }
   if (thrown instanceof Error && thrown.name === 'ZodError')

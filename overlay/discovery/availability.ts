@@ -20,6 +20,7 @@ export interface Availability {
 export interface Presence {
   readonly availability?: Availability
   readonly isAway?: boolean
+  readonly protocol?: number
   readonly lastSeenAtMs?: number
 }
 
@@ -80,9 +81,13 @@ export function explainAvailability(
   return { reason: `learned: up about ${Math.round(100 * share)}% of the time`, hint }
 }
 
-/** Returns whether a node is down and expected back: it is up only sometimes, or it announced that it would sleep. */
-export function isAway(node: Pick<NodeInfo, 'state' | 'attributes'> | undefined): boolean {
+/**
+ * Returns whether a node is down and expected back: it is up only sometimes, it announced that it would sleep, or it
+ * waits for an upgrade.
+ */
+export function isAway(node: Pick<NodeInfo, 'state' | 'attributes' | 'protocol'> | undefined): boolean {
   if (node?.state !== 'dead' && node?.state !== 'left') return false
+  if (node.protocol !== undefined) return true
   const kind = availabilityOf(node)?.kind
   return (
     kind === 'sometimes' || (kind !== undefined && String(node.attributes[AVAILABILITY_ATTRIBUTE]).includes(' away'))
@@ -100,6 +105,7 @@ export function presenceOf(node: NodeInfo, clock: Pick<Runtime, 'nowMs' | 'wallM
   return {
     ...(availability && { availability }),
     ...(isAway(node) && { isAway: true }),
+    ...(node.protocol !== undefined && { protocol: node.protocol }),
     ...(node.state !== 'alive' && { lastSeenAtMs: lastSeenAtMs(node, clock) }),
   }
 }

@@ -338,7 +338,7 @@ class MountedDiscovery implements GossipDiscovery {
   }
 
   list(): readonly NodeInfo[] {
-    const others = [...this.#membership.members()].map(infoOf)
+    const others = [...this.#membership.members()].map((member) => this.#infoOf(member))
     for (const node of this.#remembered?.list() ?? [])
       if (!this.#membership.get(node.id) && this.#selection.cells.isHomePeer(node.id)) others.push(node)
     const isRemoved = this.#isRemoved
@@ -352,9 +352,15 @@ class MountedDiscovery implements GossipDiscovery {
   get(id: PeerId): NodeInfo | undefined {
     if (id === this.#runtime.self) return this.#ownInfo()
     const member = this.#membership.get(id)
-    if (member) return infoOf(member)
+    if (member) return this.#infoOf(member)
     const remembered = this.#remembered?.get(id)
     return remembered && this.#selection.cells.isHomePeer(id) ? remembered : this.#remoteNodes?.get(id)
+  }
+
+  /** To the failure detector, a member that has restarted with another protocol version is gone. */
+  #infoOf(member: Parameters<typeof infoOf>[0]): NodeInfo {
+    const remembered = isGone(member.state) ? this.#remembered?.get(member.peer) : undefined
+    return remembered?.protocol === undefined ? infoOf(member) : remembered
   }
 
   isNetworkBooted(id: PeerId): boolean {

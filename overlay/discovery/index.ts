@@ -47,3 +47,4 @@ export {
   type AvailabilitySetting,
   type Uptime,
 } from './uptime.ts'
+export { PROTOCOL_VERSION, protocolMismatch, protocolMismatches } from './protocol-version.ts'

@@ -18,6 +18,8 @@ export interface NodeInfo {
   readonly attributes: Attributes
   readonly addresses: readonly string[]
   readonly sequence: number
+  /** Set if the node is up, but cannot be used because it has this other protocol version. Its state is then `left`. */
+  readonly protocol?: number | undefined
 }
 
 /** A node query, made of ClassAd expressions over attributes. */

@@ -78,7 +78,7 @@ export const ERROR_CODES = {
   MESSAGE_MALFORMED: {
     exit: EXIT.failed,
     meaning: 'another node sent a malformed message',
-    hint: 'check that the two nodes are at most one roost version apart',
+    hint: 'check that both nodes run the same versions of roost and its plugins',
   },
   MESSAGE_TOO_LARGE: {
     exit: EXIT.failed,
@@ -233,10 +233,15 @@ export const ERROR_CODES = {
     meaning: "the client's session with a replica group expired; the request may have taken effect",
     hint: 'check whether the request took effect before you retry',
   },
+  PROTOCOL_MISMATCH: {
+    exit: EXIT.conflict,
+    meaning: 'another machine has another protocol version',
+    hint: 'upgrade roost on the machine with the lower one',
+  },
   PROTOCOL_UNKNOWN: {
     exit: EXIT.failed,
     meaning: 'the other node does not support this protocol or version',
-    hint: 'check that the two nodes are at most one roost version apart',
+    hint: 'check that both nodes run the same versions of roost and its plugins',
   },
   BUSY: { exit: EXIT.failed, meaning: 'a queue is full', hint: 'try again in a moment' },
   CANCELLED: { exit: EXIT.interrupted, meaning: 'the operation was cancelled', hint: 'run the command again' },

@@ -116,8 +116,8 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
 /** Protocols without a `Wire`, each with the targets or tests that cover it. */
 export const PROTOCOLS_WITHOUT_WIRE: Readonly<Record<string, string>> = {
   '/roost/grid/1': 'frames, envelope, error',
-  '/roost/admission/1': 'admission-1',
-  '/roost/join/1': 'join-1-request, join-1-reply, login-claim',
+  '/roost/admission/2': 'admission-1',
+  '/roost/join/2': 'join-1-request, join-1-reply, login-claim',
   '/roost/roster-pull/1': 'the pull and page of roster-1, with the certificates of admission-1',
   '/roost/tunnel/1': 'tunnel-1; the rest of the stream is opaque',
   '/roost/forward/1': 'forward-1; the rest of the stream is a libp2p connection',

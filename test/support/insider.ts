@@ -28,7 +28,7 @@ export async function makeInsider(
   const insider = await makeOutsider(privateKeyFromRaw(rawPrivateKey(key)))
   const connect = async (): Promise<Connection> => {
     const connection = await insider.dial(multiaddr(address), { force: true })
-    const stream = await connection.newStream('/roost/admission/1')
+    const stream = await connection.newStream('/roost/admission/2')
     const exchange = new Exchange(stream, { messageBytesMax: 32_768, timeoutMs: 10_000 })
     exchange.write({ certificates: [certificate] })
     await exchange.read()

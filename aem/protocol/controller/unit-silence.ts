@@ -90,7 +90,8 @@ export class UnitSilence {
     const silentMs = Math.max(nowMs - renewedMs, wallMs - sinceMs)
     const isExtended = endsMs > renewedMs + expiryMs
     const frozenMs = isExtended ? Math.floor(silentMs + endsMs - nowMs) : expiryMs
-    const patience = patienceFor(view, sinceMs, { expiryMs, frozenMs })
+    const usual = patienceFor(view, sinceMs, { expiryMs, frozenMs })
+    const patience = usual && this.#awaitsUpgrade(unit) ? { ...usual, moveAfterMs: Infinity } : usual
     if (nowMs < endsMs) {
       if (isExtended && (nowMs - renewedMs >= expiryMs || nowMs - this.#downSinceMs >= graceMs)) {
         await this.#logWait(unit, sinceMs, { type: 'running', frozenMs, ...patience })
@@ -195,10 +196,15 @@ export class UnitSilence {
    */
   #isDown(unit: UnitView): boolean {
     const { context, nodes } = this.#ports
-    if (unit.node === context.runtime.self) return false
+    if (unit.node === context.runtime.self || this.#awaitsUpgrade(unit)) return false
     const { state, attributes } = nodes.get(unit.node!) ?? {}
     if (attributes?.['BatchSystem'] !== undefined && !isUnwanted(this.#job.view, unit)) return false
     return state !== 'alive' && state !== 'suspect'
+  }
+
+  /** Returns whether a wanted unit's node is up with another protocol version. It answers again after an upgrade. */
+  #awaitsUpgrade(unit: UnitView): boolean {
+    return this.#ports.nodes.get(unit.node!)?.protocol !== undefined && !isUnwanted(this.#job.view, unit)
   }
 
   #describeLoss(unit: UnitView): string {

@@ -176,9 +176,7 @@ export interface NodesPort {
     query: { readonly where: string; readonly rank?: string; readonly count: number },
     options: { readonly timeoutMs: number; readonly except?: ReadonlySet<PeerId> },
   ): Promise<FindAnswer>
-  get(
-    id: PeerId,
-  ): { readonly state: 'alive' | 'suspect' | 'dead' | 'left'; readonly attributes?: Attributes } | undefined
+  get(id: PeerId): (Pick<NodeInfo, 'state' | 'protocol'> & { readonly attributes?: Attributes }) | undefined
   list?(): readonly Pick<NodeInfo, 'id' | 'state' | 'attributes'>[]
   isNetworkBooted?(id: PeerId): boolean
   watch(listener: (node: { readonly id: PeerId; readonly state: string }) => void): () => void

@@ -31,8 +31,9 @@ export function nodeCoverage(failed: readonly UnreachedNode[], { nodes, groups }
   // An ephemeral node that is off has kept nothing.
   const members = nodes.list().filter((node) => node.state === 'alive' || !isEphemeral(node))
   const missing = new Map(failed.map((entry) => [entry.node, entry]))
-  for (const { id, name, state, attributes } of members)
-    if (isAway({ state, attributes })) missing.set(id, { node: id, name, reason: 'it is away' })
+  for (const { id, name, state, attributes, protocol } of members)
+    if (protocol !== undefined) missing.set(id, { node: id, name, reason: 'it has another version of roost' })
+    else if (isAway({ state, attributes })) missing.set(id, { node: id, name, reason: 'it is away' })
     else if (state === 'left') missing.set(id, { node: id, reason: 'it has shut down' })
     else if (state !== 'alive') missing.set(id, { node: id, code: 'PEER_UNREACHABLE', reason: 'it is down' })
   for (const [node, { code }] of missing)

@@ -139,7 +139,15 @@ export const statusSchema = z
       .optional()
       .openapi({ description: 'True if `nodes` and `away` cover only one of several cells. `/nodes` lists all.' }),
     away: z
-      .array(z.object({ id: z.string(), name: z.string(), state: z.string(), lastSeenAtMs: z.number() }))
+      .array(
+        z.object({
+          id: z.string(),
+          name: z.string(),
+          state: z.string(),
+          lastSeenAtMs: z.number(),
+          protocol: z.int().optional(),
+        }),
+      )
       .optional()
       .openapi({ description: 'The nodes that are expected back. `nodes` counts them as dead or left.' }),
     outages: z
@@ -176,6 +184,12 @@ export const nodeSchema = z
     availability: availabilitySchema.optional(),
     isRevoked: z.boolean().optional().openapi({ description: 'True if the node was revoked.' }),
     isAway: z.boolean().optional().openapi({ description: 'True if the node is down and expected back.' }),
+    protocol: z
+      .int()
+      .optional()
+      .openapi({
+        description: 'The protocol version of a node that is up, but has another one. It counts as `left` and away.',
+      }),
     lastSeenAtMs: z.number().optional().openapi({ description: 'When a node that is down was last up, as Unix time.' }),
     sequence: z.number(),
     addresses: z.array(z.string()),

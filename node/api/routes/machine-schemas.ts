@@ -12,7 +12,7 @@ import { evictionRequestSchema, lendingReportSchema, offerChangeSchema, pauseReq
 const amount = z.number().optional()
 
 const machineSchema = nodeSchema
-  .pick({ id: true, name: true, state: true, availability: true, isAway: true, lastSeenAtMs: true })
+  .pick({ id: true, name: true, state: true, availability: true, isAway: true, protocol: true, lastSeenAtMs: true })
   .extend({
     sinceMs: amount.openapi({ description: 'Milliseconds in this state, if this node saw it begin.' }),
     owner: z.string().optional().openapi({ description: "The owner's name." }),

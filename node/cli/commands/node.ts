@@ -62,6 +62,7 @@ function printNode({ output }: Session, node: NodeReport): void {
   output.line(`name       ${printableLine(node.name)}`)
   if (stateText(node) === 'away' && node.lastSeenAtMs)
     output.line(`state      away, last seen ${timeText(node.lastSeenAtMs)}`)
+  else if (node.protocol) output.line(`state      ${stateText(node)}, with protocol version ${node.protocol}`)
   else output.line(`state      ${stateText(node)}, for ${durationText(node.sinceMs)}`)
   if (node.availability)
     output.line(`available  ${node.availability.kind} (${explainAvailability(node.availability).reason})`)

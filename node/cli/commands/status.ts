@@ -42,14 +42,14 @@ export async function status(session: Session): Promise<void> {
   if (grid.isRevoked) output.line('member   no longer; see `roost doctor`')
   else if (account) output.line(`member   ${printableLine(account.member.name)}`)
   output.line(`nodes    ${countsText(report, listed?.nodes ?? [])}`)
-  for (const { name, lastSeenAtMs } of away.slice(0, AWAY_SHOWN_MAX))
+  for (const { name, lastSeenAtMs } of away.filter(({ protocol }) => !protocol).slice(0, AWAY_SHOWN_MAX))
     output.line(`away     ${printableLine(name)}, last seen ${timeText(lastSeenAtMs)}`)
   output.line(`reach    ${report.reach}${report.reach === 'cut-off' ? '; run `roost node net check` for advice' : ''}`)
   const haveStopped = nodes.left > 0 && nodes.dead + nodes.suspect === 0
   const cause = haveStopped ? 'they have shut down' : 'if they have moved, run `roost node net connect HOST[:PORT]`'
   if (report.unreachedPeers)
     output.line(`warning  cannot reach any other node (${report.unreachedPeers.join(', ')}); ${cause}`)
-  for (const line of outageLines(report.outages ?? [])) output.line(`warning  ${printableLine(line)}`)
+  for (const line of outageLines(report)) output.line(`warning  ${printableLine(line)}`)
   for (const warning of report.warnings ?? []) output.line(`warning  ${printableLine(warning)}`)
   for (const { file, detail } of recovered.slice(0, RECOVERED_SHOWN_MAX))
     output.line(`warning  ${printableLine(`${file} holds ${detail}`)}`)
@@ -95,14 +95,15 @@ async function tryGet<Reply>(session: Session, path: string): Promise<Reply | un
 }
 
 /** Returns one line for all the groups that wait for the same machines. */
-function outageLines(outages: NonNullable<Status['outages']>): string[] {
+function outageLines({ outages = [], away = [] }: Status): string[] {
+  const remedy = away.some(({ protocol }) => protocol) ? 'upgrade or switch on' : 'switch on'
   const byRemedy = Map.groupBy(outages, ({ down, neededCount }) =>
     neededCount < down.length ? `${neededCount} of ${down.join(', ')}` : down.join(' and '),
   )
   return Array.from(byRemedy, ([machines, same]) => {
     const titles = same.slice(0, GROUPS_SHOWN_MAX).map(({ group }) => group)
     const more = same.length > titles.length ? ` and ${same.length - titles.length} more` : ''
-    return `no quorum for ${titles.join(', ')}${more}; switch on ${machines}`
+    return `no quorum for ${titles.join(', ')}${more}; ${remedy} ${machines}`
   })
 }
 
@@ -113,7 +114,8 @@ function countsText({ nodes, away = [] }: Status, listed: readonly NodeReport[])
     const apartCount = [...away, ...revoked].filter((node) => node.state === state).length
     return `${Math.max(0, nodes[state] - apartCount)} ${stateText({ state })}`
   })
-  for (const [name, { length }] of Object.entries({ away, revoked })) if (length > 0) counts.push(`${length} ${name}`)
+  const apart = Object.groupBy(away, ({ protocol }) => stateText({ state: 'left', isAway: true, protocol }))
+  for (const [name, { length }] of Object.entries({ ...apart, revoked })) if (length > 0) counts.push(`${length} ${name}`)
   return counts.join(', ')
 }
 
@@ -123,8 +125,8 @@ async function withAllCells(session: Session, report: Status): Promise<Status> {
   const all = (await get<{ nodes: NodeReport[] }>(session, '/nodes')).nodes
   const nodes = { alive: 0, suspect: 0, dead: 0, left: 0 }
   for (const { state } of all) nodes[state]++
-  const away = all.flatMap(({ id, name, state, isAway, lastSeenAtMs = 0 }) =>
-    isAway ? { id, name, state, lastSeenAtMs } : [],
+  const away = all.flatMap(({ id, name, state, isAway, protocol, lastSeenAtMs = 0 }) =>
+    isAway ? { id, name, state, protocol, lastSeenAtMs } : [],
   )
   return { ...report, nodes, ...(away.length > 0 && { away }) }
 }

@@ -6,9 +6,10 @@ import type { DoctorReply } from '../../api/index.ts'
 import type { IdentityGuard } from '../../identity/index.ts'
 import type { DaemonGroups, RestoredState } from '../../replica/index.ts'
 import type { PluginHost } from '../../host/index.ts'
-import { mismatchHint, nameOf, versionsText, type Network } from '../../net/index.ts'
+import type { Network } from '../../net/index.ts'
 import type { QuotaAdmin } from '../../quota/index.ts'
 import type { Vo } from '../../vo/index.ts'
+import type { OtherVersions } from '../presence/index.ts'
 import { RECONNECT_HINT } from '../reconnect/index.ts'
 import { checkCertificate, checkRenewal } from './certificate-check.ts'
 import { checkClock } from './clock-check.ts'
@@ -37,6 +38,7 @@ type Check = DoctorReply['checks'][number]
 export interface HealthDependencies extends NetCheckDependencies {
   readonly discovery: Discovery
   readonly network: Network
+  readonly otherVersions: Pick<OtherVersions, 'mismatches'>
   readonly vo: Vo
   readonly identity: Pick<IdentityGuard, 'checks'>
   readonly restored: Pick<RestoredState, 'checks'> | undefined
@@ -134,17 +136,10 @@ function checkBans({ discovery, network }: HealthDependencies): Check[] {
   })
 }
 
-/**
- * Returns a warning for each protocol that has no version in common with a peer. Features that use it do not work with
- * that peer.
- */
-function checkVersions({ discovery, network }: HealthDependencies): Check[] {
-  return network.mismatches().map(({ peer, ours, theirs }) => ({
-    name: `versions ${discovery.get(peer)?.name ?? peer}`,
-    state: 'warning',
-    detail: `${nameOf(ours[0]!)}: the peer supports ${versionsText(theirs)}, this node supports ${versionsText(ours)} (${peer})`,
-    hint: mismatchHint(ours, theirs),
-  }))
+function checkVersions({ otherVersions }: HealthDependencies): Check[] {
+  return otherVersions
+    .mismatches()
+    .map(({ message, hint }) => ({ name: 'versions', state: 'failed', detail: message, hint }))
 }
 
 async function checkDisk({ about }: HealthDependencies): Promise<Check> {
@@ -228,7 +223,11 @@ function checkPeers({ discovery, network, reconnection }: NetCheckDependencies):
   const away = others.filter(isAway)
   const lastSeen = away
     .slice(0, AWAY_SHOWN_COUNT_MAX)
-    .map((node) => `${node.name} was last seen ${timeText(lastSeenAtMs(node, network.runtime))}`)
+    .map((node) =>
+      node.protocol === undefined
+        ? `${node.name} was last seen ${timeText(lastSeenAtMs(node, network.runtime))}`
+        : `${node.name} has another version`,
+    )
   const awayText = away.length > 0 ? `, ${away.length} away (${lastSeen.join(', ')})` : ''
   const detail = `${aliveCount} of ${others.length} other nodes alive, ${network.connected().length} connected${awayText}`
   if (aliveCount > 0 || (away.length > 0 && reconnection.expected().length === 0)) return { name, state: 'ok', detail }

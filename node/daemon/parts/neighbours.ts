@@ -4,7 +4,7 @@ import { measureDynamic } from '../../measure/index.ts'
 import { Sensors } from '../../sensors/index.ts'
 import { startDiscovery, type StartedDiscovery } from '../discovery.ts'
 import { startPeriodicTasks } from '../periodic-tasks.ts'
-import { AbsentNodes } from '../presence/index.ts'
+import { AbsentNodes, OtherVersions } from '../presence/index.ts'
 import { Reloader } from '../reload.ts'
 import { connectWholeGrid } from '../whole-grid.ts'
 import type { Described } from './description.ts'
@@ -12,6 +12,7 @@ import type { Described } from './description.ts'
 export interface Discovering extends Described, Omit<StartedDiscovery, 'stop'> {
   readonly grid: WholeGrid
   readonly absent: AbsentNodes
+  readonly otherVersions: OtherVersions
   readonly audit: DaemonAudit
   readonly sensors: Sensors
   readonly reloader: Reloader
@@ -23,9 +24,11 @@ export interface Discovering extends Described, Omit<StartedDiscovery, 'stop'> {
 export async function findNeighbours(earlier: Described, cleanups: AsyncDisposableStack): Promise<Discovering> {
   const { options, dependencies, log, data, restoredMarker, isClient, identity, observers } = earlier
   const { vo, network, link, addressBook, stateStore, maintenance, lending, availability, remembered, self } = earlier
-  const { stop, ...started } = await startDiscovery(earlier)
+  const otherVersions = new OtherVersions({ network, remembered, roster: vo.roster, addressBook, log })
+  const { stop, ...started } = await startDiscovery({ ...earlier, otherVersions })
   const { discovery, client } = started
   cleanups.defer(stop)
+  cleanups.defer(otherVersions.start(dependencies.version))
   observers.discovery = discovery
   const grid = connectWholeGrid({ discovery, client, network, vo, fanOut: options.discovery?.fanOut })
   identity.onClone = () => discovery.update({ sequenceAbove: Date.now() })
@@ -63,5 +66,5 @@ export async function findNeighbours(earlier: Described, cleanups: AsyncDisposab
   })
   cleanups.defer(startPeriodicTasks({ discovery, network, link, self, availability, remembered, log }))
 
-  return { ...earlier, ...started, grid, absent, audit, sensors, reloader, announce }
+  return { ...earlier, ...started, grid, absent, otherVersions, audit, sensors, reloader, announce }
 }

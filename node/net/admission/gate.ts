@@ -1,19 +1,18 @@
-import type { Connection, Libp2p, PeerId as Libp2pPeerId, PeerStore, StreamHandler, Topology } from '@libp2p/interface'
+import type { Connection, Libp2p, PeerId as Libp2pPeerId, StreamHandler, Topology } from '@libp2p/interface'
 import type { KadDHTComponents } from '@libp2p/kad-dht'
 import { repeat, type Repeating } from '../../../lib/common/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
 import { RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
-import { ADMISSION_PROTOCOL, answerAdmission, askAdmission, type Presenting } from './handshake.ts'
+import { answerAdmission, askAdmission, type Presenting } from './handshake.ts'
+import { ADMISSION_PROTOCOL, type PeerVersions } from './protocol-version.ts'
 import { askPull } from './roster-pull.ts'
 import {
   abortConnection,
-  openStream,
   SETUP_TIMEOUT_MS,
   type Admission,
   type Admitted,
   type Counters,
-  type Versions,
 } from '../base/index.ts'
 
 /**
@@ -62,14 +61,14 @@ export interface GateDependencies {
   readonly admission: Pick<Admission, 'present' | 'check' | 'catchUp' | 'onFailed'>
   readonly log: Log
   readonly counters: Counters
-  readonly versions: Versions
+  readonly versions: PeerVersions
 }
 
 export class Gate {
   readonly #admission: Pick<Admission, 'present' | 'check' | 'catchUp' | 'onFailed'>
   readonly #log: Log
   readonly #counters: Counters
-  readonly #versions: Versions
+  readonly #versions: PeerVersions
   readonly #entries = new Map<Connection, Entry>()
   readonly #admittedListeners = new Set<(peer: PeerId) => void>()
   readonly #lostListeners = new Set<(peer: PeerId) => void>()
@@ -77,7 +76,6 @@ export class Gate {
   /** The address of each probe in progress. Several may have the same one. */
   readonly #probed: string[] = []
   #sweep: Repeating | undefined
-  #peerStore: PeerStore | undefined
   #joinsOpenCount = 0
 
   constructor({ admission, log, counters, versions }: GateDependencies) {
@@ -89,7 +87,7 @@ export class Gate {
 
   /** Attaches the gate to a libp2p node. Call it before the node starts. */
   async attach(node: Libp2p): Promise<void> {
-    this.#peerStore = node.peerStore
+    this.#versions.attach(node)
     node.addEventListener('connection:open', (event) => this.#opened(event.detail))
     node.addEventListener('connection:close', (event) => this.#closed(event.detail))
     await node.handle(
@@ -317,11 +315,7 @@ export class Gate {
   async #ask(connection: Connection): Promise<Admitted> {
     if (this.#admission.present() === undefined)
       throw new RoostError('NOT_ADMITTED', 'this node has no credentials and must join first')
-    const stream = await openStream(connection, ADMISSION_PROTOCOL, {
-      timeoutMs: SETUP_TIMEOUT_MS,
-      peerStore: this.#peerStore!,
-      versions: this.#versions,
-    })
+    const stream = await this.#versions.open(connection, ADMISSION_PROTOCOL)
     const peer = connection.remotePeer.toString()
     try {
       return await askAdmission(stream, peer, this.#admissionOn(connection))
@@ -363,6 +357,8 @@ export class Gate {
       if (entry.isSettled) return
       this.#settle(entry, error)
       this.#counters.add('gate_refused_connections')
+      // `PeerVersions` logs a mismatch once.
+      if (error.code !== 'PROTOCOL_MISMATCH')
       this.#log.info({ peer, code: error.code, err: error, direction: connection.direction }, 'connection not admitted')
       if (connection.direction === 'outbound') setTimeout(() => this.#abandon(connection, error), REFUSED_MS).unref()
     }

@@ -9,7 +9,6 @@ import { Exchange } from '../framing/index.ts'
  * and presents its own. The dialer checks those and confirms. Either side may reply with an error instead. The listener
  * admits the dialer only after the confirmation, so that neither side opens streams that the other would still reject.
  */
-export const ADMISSION_PROTOCOL = '/roost/admission/1'
 
 /** The size limit for credentials. At most two certificates and a signature take a few kilobytes. */
 export const CREDENTIALS_BYTES_MAX = 32_768

@@ -1,5 +1,6 @@
 export { Gate } from './gate.ts'
-export { askToJoin, JOIN_PROTOCOL, JoinServer } from './join.ts'
+export { askToJoin, JoinServer } from './join.ts'
+export { JOIN_PROTOCOL, PeerVersions } from './protocol-version.ts'
 export { JoinRelay } from './join-relay.ts'
 export { PeerScorer, protocolName } from './peer-scorer.ts'
 export { guardStreams } from './stream-guard.ts'

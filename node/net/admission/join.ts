@@ -12,12 +12,12 @@ import {
 } from '../base/index.ts'
 import { Exchange } from '../framing/index.ts'
 import type { Log } from '../../../overlay/contract/index.ts'
+import { JOIN_PROTOCOL, type PeerVersions } from './protocol-version.ts'
 
 /**
  * The join protocol, which is open to non-members: one request and one reply per connection. `Admission.join` defines
  * the content. This file limits size, duration and concurrency.
  */
-export const JOIN_PROTOCOL = '/roost/join/1'
 
 /** The size limit for the request (a ticket secret and a key) and the reply (a few certificates). */
 export const JOIN_BYTES_MAX = 65_536
@@ -67,29 +67,21 @@ export class JoinServer {
 /** Sends a join request to the first reachable address. See `Network.requestJoin` for the errors. */
 export async function askToJoin(
   libp2p: Libp2p,
+  versions: PeerVersions,
   addresses: readonly string[],
   request: Plain,
 ): Promise<{ readonly peer: PeerId; readonly reply: unknown }> {
   const connection = await dialFirst(libp2p, addresses)
   try {
-    return { peer: connection.remotePeer.toString(), reply: await ask(connection, request) }
+    const stream = await versions.open(connection, JOIN_PROTOCOL)
+    return { peer: connection.remotePeer.toString(), reply: await ask(stream, request) }
   } finally {
     // This connection is not admitted. Close it so that the node reconnects as a member.
     abortConnection(connection, new Error('join finished'))
   }
 }
 
-async function ask(connection: Connection, request: Plain): Promise<unknown> {
-  let stream: Stream
-  try {
-    stream = await connection.newStream(JOIN_PROTOCOL, {
-      signal: AbortSignal.timeout(SETUP_TIMEOUT_MS),
-      // Members also use this protocol to renew their certificates, and the authority may be behind a relay.
-      runOnLimitedConnection: true,
-    })
-  } catch (cause) {
-    throw new RoostError('PROTOCOL_UNKNOWN', 'the peer does not support the join protocol', { cause })
-  }
+async function ask(stream: Stream, request: Plain): Promise<unknown> {
   const exchange = new Exchange(stream, LIMITS)
   try {
     exchange.write(request)

@@ -1,4 +1,5 @@
 import type { Libp2p } from '@libp2p/interface'
+import { ADMISSION_PROTOCOL, JOIN_PROTOCOL } from './protocol-version.ts'
 
 /** The access level of a protocol: open to any peer, or to admitted nodes only. */
 export type ProtocolAccess = 'anyone' | 'admitted'
@@ -11,8 +12,8 @@ export const PROTOCOL_ACCESS: Readonly<Record<string, ProtocolAccess>> = {
   '/ipfs/id/1.0.0': 'anyone',
   '/ipfs/ping/1.0.0': 'anyone',
   // These check the credentials that they carry.
-  '/roost/admission/1': 'anyone',
-  '/roost/join/1': 'anyone',
+  [ADMISSION_PROTOCOL]: 'anyone',
+  [JOIN_PROTOCOL]: 'anyone',
   '/roost/roster-pull/1': 'anyone',
   // See `JoinRelay` for the limits on outsiders.
   '/libp2p/circuit/relay/0.2.0/hop': 'anyone',

@@ -13,7 +13,6 @@ import type {
   RoundTrips,
   Runtime,
 } from '../../../overlay/index.ts'
-import type { VersionMismatch } from './versions.ts'
 
 /** The interface between the daemon and the network. Code outside `node/net` does not depend on libp2p. */
 
@@ -188,8 +187,8 @@ export interface Network extends ProtocolHost {
   penalize(peer: PeerId, refusal: { readonly protocol: string; readonly reason: string }): void
   /** Returns the currently banned peers. Times are on the `runtime.nowMs` clock. */
   cutOffs(): readonly Ban[]
-  /** Returns the recently seen protocols that have no version in common with a peer. */
-  mismatches(): readonly VersionMismatch[]
+  /** The peers that were recently up with another protocol version than this node's, and their versions. */
+  readonly otherVersions: { of(peer: PeerId): number | undefined; list(): readonly PeerId[] }
   /** Returns the peers with an admitted connection. */
   connected(): readonly PeerId[]
   isConnected(peer: PeerId): boolean

@@ -29,10 +29,8 @@ export type {
 } from './contract.ts'
 export { Counters } from './counters.ts'
 export { compareAddresses } from './dial-order.ts'
-export { openStream } from './open-stream.ts'
 export { Subnets } from './subnets.ts'
 export { SETUP_TIMEOUT_MS } from './timeouts.ts'
-export { mismatchHint, nameOf, Versions, versionsText, type VersionMismatch } from './versions.ts'
 export {
   authorityOf,
   describeAddress,

@@ -2,17 +2,9 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { BoundedMap, RoostError, asRoostError } from '../../../overlay/index.ts'
+import { BoundedMap, protocolMismatch, RoostError, asRoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
-import {
-  abortConnection,
-  hostOf,
-  isRelayed,
-  isWebSocket,
-  openStream,
-  SETUP_TIMEOUT_MS,
-  type Versions,
-} from '../base/index.ts'
+import { abortConnection, hostOf, isRelayed, isWebSocket, SETUP_TIMEOUT_MS } from '../base/index.ts'
 import type { Gate } from '../admission/index.ts'
 
 /** Dials peers at their advertised addresses, falling back to libp2p's peer store and the DHT. */
@@ -45,7 +37,6 @@ const BANS_COUNT_MAX = 1_024
 export interface DialerDependencies {
   /** Returns a peer's name for error messages. */
   readonly peerName: (peer: PeerId) => string
-  readonly versions: Versions
   /** Throws if the peer is banned. */
   readonly requireNotBanned: (peer: PeerId) => void
   /** Returns whether a host is in a local subnet. */
@@ -58,7 +49,6 @@ export interface DialerDependencies {
 export class Dialer {
   readonly #libp2p: Libp2p
   readonly #gate: Gate
-  readonly #versions: Versions
   readonly #requireNotBanned: (peer: PeerId) => void
   readonly #peerName: (peer: PeerId) => string
   readonly #isNear: (host: string) => boolean
@@ -72,11 +62,10 @@ export class Dialer {
   constructor(
     libp2p: Libp2p,
     gate: Gate,
-    { versions, requireNotBanned, isNear, nowMs, peerName, aroundDial }: DialerDependencies,
+    { requireNotBanned, isNear, nowMs, peerName, aroundDial }: DialerDependencies,
   ) {
     this.#peerName = peerName
     this.#remoteBans = new RemoteBans(nowMs)
-    this.#versions = versions
     this.#libp2p = libp2p
     this.#gate = gate
     this.#aroundDial = aroundDial
@@ -148,7 +137,7 @@ export class Dialer {
       await this.#gate.admitted(connection)
       return connection
     } catch (thrown) {
-      const error = asRoostError(thrown)
+      const error = this.#refusal(peer, asRoostError(thrown))
       this.#remoteBans.note(peer, error)
       throw error.code === 'CONNECTION_LOST' || error.code === 'CALL_TIMEOUT' ? this.#unreachable(peer, error) : error
     }
@@ -158,15 +147,15 @@ export class Dialer {
   async open(peer: PeerId, protocol: string, streamsMax: number): Promise<{ stream: Stream; connection: Connection }> {
     const connection = await this.connect(peer)
     try {
-      const stream = await openStream(connection, protocol, {
-        timeoutMs: SETUP_TIMEOUT_MS,
+      const stream = await connection.newStream(protocol, {
+        signal: AbortSignal.timeout(SETUP_TIMEOUT_MS),
+        runOnLimitedConnection: true,
         maxOutboundStreams: streamsMax,
-        peerStore: this.#libp2p.peerStore,
-        versions: this.#versions,
       })
       return { stream, connection }
     } catch (cause) {
-      throw cause instanceof RoostError && cause.code === 'PROTOCOL_UNKNOWN' ? cause : this.#unreachable(peer, cause)
+      if (!(cause instanceof Error) || cause.name !== 'UnsupportedProtocolError') throw this.#unreachable(peer, cause)
+      throw new RoostError('PROTOCOL_UNKNOWN', `${this.#peerName(peer)} does not serve ${protocol}`, { cause })
     }
   }
 
@@ -237,6 +226,14 @@ export class Dialer {
     }
   }
 
+  /** To every caller, a peer with another protocol version is one that cannot be reached. */
+  #refusal(peer: PeerId, error: RoostError): RoostError {
+    if (error.code !== 'PROTOCOL_MISMATCH') return error
+    const protocol = Number(error.data?.['protocol'])
+    const { message, hint } = protocolMismatch(this.#peerName(peer), protocol)
+    return new RoostError('PEER_UNREACHABLE', message, { hint, data: { protocol }, cause: error })
+  }
+
   #unreachable(peer: PeerId, cause: unknown): RoostError {
     return new RoostError('PEER_UNREACHABLE', `cannot reach ${this.#peerName(peer)}`, { cause })
   }
@@ -270,9 +267,10 @@ class RemoteBans {
     this.#nowMs = nowMs
   }
 
-  /** Records an admission error if it is a ban. Other errors, such as invalid credentials, may be fixed at any time. */
+  /** Records a ban or another protocol version. Other errors, such as invalid credentials, may be fixed at any time. */
   note(peer: PeerId, error: RoostError): void {
-    if (error.data?.['isCutOff'] === true) this.#bans.renew(peer, { error, atMs: this.#nowMs() })
+    const isLasting = error.data?.['isCutOff'] === true || error.data?.['protocol'] !== undefined
+    if (isLasting) this.#bans.renew(peer, { error, atMs: this.#nowMs() })
   }
 
   /** Throws the peer's ban error if it was received recently. */

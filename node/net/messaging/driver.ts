@@ -17,7 +17,7 @@ import type {
 import type { Log } from '../../../overlay/contract/index.ts'
 import { assert } from './assert.ts'
 import { after } from './timers.ts'
-import { nameOf, type Counters } from '../base/index.ts'
+import type { Counters } from '../base/index.ts'
 import {
   BODY_BYTES_MAX,
   decodeEnvelope,
@@ -378,7 +378,7 @@ export class Driver {
     if (channel?.answer !== undefined) return await channel.answer(from, body)
     this.#dependencies.counters.add('grid_unknown_protocol_frames')
     const id = wireId.slice(0, ID_CHARS_MAX)
-    const others = [...this.#channels.keys()].filter((other) => nameOf(other) === nameOf(id))
+    const others = [...this.#channels.keys()].filter((other) => other.startsWith(id.replace(/[^/]*$/, '')))
     const supported = others.length === 0 ? '' : `; supported versions: ${others.join(', ')}`
     throw new RoostError('PROTOCOL_UNKNOWN', `unsupported protocol ${id}${supported}`)
   }

@@ -49,7 +49,7 @@ export interface JoinServiceDependencies {
 }
 
 /**
- * The serving side of `/roost/join/1`, which is open to any peer. It adds a node to the roster in exchange for a ticket
+ * The serving side of `/roost/join/2`, which is open to any peer. It adds a node to the roster in exchange for a ticket
  * secret or a certificate from the authority. The reply has certificates from the authority whenever that is
  * available, because daemons of the first release accept no others.
  */

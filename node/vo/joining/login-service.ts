@@ -32,7 +32,7 @@ export interface LoginServiceDependencies {
   readonly nowMs: () => number
 }
 
-/** Witnesses logins. Like joins, they arrive over `/roost/join/1`, which is open to any peer. */
+/** Witnesses logins. Like joins, they arrive over `/roost/join/2`, which is open to any peer. */
 export class LoginService {
   readonly #parts: LoginServiceDependencies
   readonly #limit = new AttemptLimit()

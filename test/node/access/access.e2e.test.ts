@@ -249,7 +249,7 @@ describe('the peer port', () => {
 
   test("does not admit a member's certificate in place of a node's", async () => {
     const caller = callers['wrong-role']
-    await expect(caller.ask('/roost/admission/1', { certificates: [caller.certificates.member] })).rejects.toThrow(
+    await expect(caller.ask('/roost/admission/2', { certificates: [caller.certificates.member] })).rejects.toThrow(
       'expected a node certificate',
     )
   })
@@ -266,11 +266,11 @@ describe('the peer port', () => {
     const open = Object.keys(PROTOCOL_ACCESS).filter(
       (protocol) => protocol.startsWith('/roost/') && !gated.includes(protocol),
     )
-    expect(open).toEqual(['/roost/admission/1', '/roost/join/1', '/roost/roster-pull/1'])
+    expect(open).toEqual(['/roost/admission/2', '/roost/join/2', '/roost/roster-pull/1'])
     const caller = callers[who]
     const certificate = caller.certificates.node
     const request = { type: 'renew', fingerprint: target.grid.fingerprint, hasRoster: true, certificate }
-    expect(await outcomeOf(caller.ask('/roost/join/1', request))).toBe(renewal)
+    expect(await outcomeOf(caller.ask('/roost/join/2', request))).toBe(renewal)
     const page: any = await caller.ask('/roost/roster-pull/1', { buckets: [], from: 0, certificates: [certificate] })
     expect(page.statements.length > 0).toBe(isListed)
     await caller.disconnect()

@@ -59,7 +59,7 @@ export class TestCaller {
     await requestAdmission(
       parseTicket(ticket),
       { node: this.node.id, nodeName: undefined, user, userName },
-      (_, asked) => this.ask('/roost/join/1', asked),
+      (_, asked) => this.ask('/roost/join/2', asked),
     )
     return this
   }
@@ -77,7 +77,7 @@ export class TestCaller {
   /** Connects and asks for admission. Unlike a daemon, it keeps the connection after a refusal. */
   async connect(): Promise<{ connection: Connection; outcome: string }> {
     const connection = await this.#dial()
-    const exchange = await openExchange(connection, '/roost/admission/1', { certificates: [this.certificates.node] })
+    const exchange = await openExchange(connection, '/roost/admission/2', { certificates: [this.certificates.node] })
     const outcome = await outcomeOf(exchange.read().then(() => exchange.write(null)))
     exchange.close()
     return { connection, outcome }

@@ -64,7 +64,7 @@ async function protocolsOf(outsider: Libp2p): Promise<string[]> {
 /** Presents these credentials with this key and returns the daemon's response. */
 async function refusalOf(certificate: Uint8Array, key?: Uint8Array): Promise<unknown> {
   const { connection } = await dial(key)
-  const exchange = new Exchange(await connection.newStream('/roost/admission/1'), {
+  const exchange = new Exchange(await connection.newStream('/roost/admission/2'), {
     messageBytesMax: 32_768,
     timeoutMs: 10_000,
   })
@@ -81,8 +81,8 @@ const OPEN = [
   '/ipfs/id/push/1.0.0',
   '/ipfs/ping/1.0.0',
   '/libp2p/circuit/relay/0.2.0/hop',
-  '/roost/admission/1',
-  '/roost/join/1',
+  '/roost/admission/2',
+  '/roost/join/2',
   '/roost/roster-pull/1',
 ]
 
@@ -189,7 +189,7 @@ describe('a non-member', () => {
       { type: 'other' },
     ]) {
       const { connection } = await dial()
-      const exchange = new Exchange(await connection.newStream('/roost/join/1'), {
+      const exchange = new Exchange(await connection.newStream('/roost/join/2'), {
         messageBytesMax: 65_536,
         timeoutMs: 10_000,
       })

@@ -44,7 +44,7 @@ export async function streamOutcome(stream: Stream, waitMs = 30_000): Promise<{ 
 /** Opens a connection with the test password, giving an admitted peer that can misbehave. */
 export async function dialAsMember(outsider: Libp2p, network: Network): Promise<Connection> {
   const connection = await dialNetwork(outsider, network)
-  const admission = await connection.newStream('/roost/admission/1')
+  const admission = await connection.newStream('/roost/admission/2')
   admission.send(frame(encode([true, { word: 'friend' }])))
   admission.send(frame(encode([true, null])))
   await until('admission', () => network.connected().includes(outsider.peerId.toString()))

@@ -155,7 +155,7 @@ export class Survey {
   #isAway(store: PeerId, forMs: number): boolean {
     if (this.isAvailable(store)) return false
     const { nodes, runtime } = this.#host
-    const { state, sinceMs = this.#options.sinceMs } = nodes.get(store) ?? {}
-    return state === 'left' || runtime.nowMs - sinceMs >= forMs
+    const { state, protocol, sinceMs = this.#options.sinceMs } = nodes.get(store) ?? {}
+    return (state === 'left' && protocol === undefined) || runtime.nowMs - sinceMs >= forMs
   }
 }

@@ -107,7 +107,13 @@ function CordonButton({ machine }: { machine: MachineDetail }): JSX.Element | nu
 }
 
 function StateNotice({ machine }: { machine: MachineDetail }): JSX.Element | null {
-  const { state, sinceMs, maintenance, isAway, lastSeenAtMs } = machine
+  const { state, sinceMs, maintenance, isAway, lastSeenAtMs, protocol } = machine
+  if (protocol !== undefined)
+    return (
+      <Notice tone="warning" title="This machine has another version of roost">
+        It is up, but cannot connect until the older side is upgraded.
+      </Notice>
+    )
   if (isAway && lastSeenAtMs)
     return (
       <Notice tone="info" title="This machine is away">

@@ -32,7 +32,7 @@ describe('a non-member', () => {
   test.each(CLOSED)('has its %s streams aborted without a response', async (protocol) => {
     const { network } = await grid.add()
     const connection = await dialNetwork(await outsider(), network)
-    const admission = await connection.newStream('/roost/admission/1')
+    const admission = await connection.newStream('/roost/admission/2')
     admission.send(frame(encode([true, { word: 'foe' }])))
     await until('a refusal', () => network.metrics()['gate_refused_connections'] === 1)
     const stream = await connection.newStream(protocol).catch(() => undefined)
@@ -78,7 +78,7 @@ describe('a non-member', () => {
     await sleep(300)
     expect(askedCount).toBe(0)
     // A failed admission aborts the waiting streams.
-    const admission = await connection.newStream('/roost/admission/1')
+    const admission = await connection.newStream('/roost/admission/2')
     admission.send(frame(encode([true, { word: 'foe' }])))
     const outcomes = await Promise.all([streamOutcome(stream), streamOutcome(http)])
     expect(outcomes).toEqual([
@@ -118,7 +118,7 @@ describe('a non-member', () => {
     ping.addEventListener('message', ({ data }) => (echoedBytes += data.byteLength))
     ping.send(new Uint8Array(32))
     await expect.poll(() => echoedBytes).toBe(32)
-    const join = await connection.newStream('/roost/join/1')
+    const join = await connection.newStream('/roost/join/2')
     join.send(frame(encode([true, { ticket: 't' }])))
     expect((await streamOutcome(join, 2_000)).received).toBeGreaterThan(0)
     expect(joined).toEqual([{ ticket: 't' }])

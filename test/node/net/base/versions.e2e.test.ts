@@ -1,9 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
-import { Versions } from '../../../../node/net/base/versions.ts'
 import { shape } from '../../../../overlay/index.ts'
 import type { CallWire } from '../../../../overlay/index.ts'
 import { TestGrid } from '../grid.ts'
-import { makeOutsider } from '../outsider.ts'
 
 interface Greeting {
   readonly name: string
@@ -42,32 +40,5 @@ describe('protocol versions', () => {
     await expect(env.call(late!.network.self, ADA, PATIENT)).rejects.toMatchObject({ code: 'PROTOCOL_UNKNOWN' })
     late!.network.serve(callWire(1), echo)
     expect(await env.call(late!.network.self, ADA, PATIENT)).toMatchObject({ name: 'Ada' })
-    expect(early!.network.mismatches()).toEqual([])
   })
-
-  test('dialing a node with another admission version fails with PROTOCOL_UNKNOWN', async () => {
-    const { network } = await grid.add()
-    const nonMember = await makeOutsider()
-    try {
-      await nonMember.handle('/roost/admission/9', () => {})
-      await nonMember.start()
-      const peer = nonMember.peerId.toString()
-      network.know(peer, nonMember.getMultiaddrs().map(String))
-      await expect(network.connect(peer)).rejects.toMatchObject({
-        code: 'PROTOCOL_UNKNOWN',
-        message: expect.stringContaining('/roost/admission'),
-      })
-    } finally {
-      await nonMember.stop()
-    }
-  })
-})
-
-test('reports a mismatch until it expires', () => {
-  let nowMs = 0
-  const versions = new Versions({ nowMs: () => nowMs, onMismatch: () => {} })
-  versions.mismatch('peer', ['/roost/x/2'], ['/roost/x/9'])
-  expect(versions.mismatches()).toHaveLength(1)
-  nowMs = 3_600_000
-  expect(versions.mismatches()).toEqual([])
 })

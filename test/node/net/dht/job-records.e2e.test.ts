@@ -46,7 +46,7 @@ async function rogueAt(nodes: readonly TestNode[]): Promise<Rogue> {
   rogues.push(rogue)
   for (const { network } of nodes) {
     const connection = await rogue.dial(multiaddr(network.addresses()[0]!))
-    const admission = await connection.newStream('/roost/admission/1')
+    const admission = await connection.newStream('/roost/admission/2')
     admission.send(frame(encode([true, { word: 'friend' }])))
     admission.send(frame(encode([true, null])))
     await until('admission', () => network.connected().includes(rogue.peerId.toString()))
