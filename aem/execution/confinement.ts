@@ -72,8 +72,8 @@ export interface ResidentUnits {
   unloaded(): Iterable<UserAssignment>
 }
 
-/** Infers the confinement of a unit started by a version that did not record it. */
-export function legacyConfinement({ isolate }: UnitOrder): Confinement | undefined {
+/** Returns what an order asks for, for a unit whose record of its confinement cannot be read. */
+export function requestedConfinement({ isolate }: UnitOrder): Confinement | undefined {
   if (isolate === undefined) return undefined
   return { hasNetwork: isolate.network, ...(NOBODY && { user: NOBODY }) }
 }

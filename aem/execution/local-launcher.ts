@@ -24,7 +24,7 @@ import {
 import { attachableProcess, type AttachableProcess } from './attaching.ts'
 import type { BackEnd } from './back-end.ts'
 import { OomKills, reopen, type Cgroup } from './cgroup/index.ts'
-import { legacyConfinement } from './confinement.ts'
+import { requestedConfinement } from './confinement.ts'
 import { DiskReserve } from './disk-reserve/index.ts'
 import { signalCommand } from './early-signals.ts'
 import { unitEnvironment } from './environment.ts'
@@ -592,7 +592,7 @@ export class LocalLauncher implements BackEnd {
     unit.cgroup = cgroupOf(directory)
     unit.earlierUsage = directory.readTakeover()?.earlier
     this.#setup.recoverVariables(unit)
-    unit.confinement = directory.readConfinement() ?? legacyConfinement(record.order)
+    unit.confinement = directory.readConfinement() ?? requestedConfinement(record.order)
     this.#units.set(unitId, unit)
     const shim = directory.shim
     const known = directory.readExit() ?? directory.readVerdict()

@@ -1,6 +1,7 @@
-import { isAbsolute } from 'node:path'
+import { isAbsolute, join } from 'node:path'
+import { StateFile } from '../../lib/common/disk/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
-import { parseBytes, parseDurationMs, RoostError } from '../../overlay/index.ts'
+import { parseBytes, parseDurationMs, RoostError, shape } from '../../overlay/index.ts'
 import { CHECKPOINTS_BYTES_MAX } from '../data/store/index.ts'
 import { SharedFileSystems, type GpuSettings } from '../execution/index.ts'
 import {
@@ -62,8 +63,17 @@ interface LocalSettings {
   readonly unusedGpuMs: number | undefined
 }
 
-/** Reads the plugin's settings. `isUpgraded` is whether the first release created its data. Throws `CONFIG_MALFORMED`. */
-export function readSettings(config: Config, { isUpgraded }: { readonly isUpgraded: boolean }): JobSettings {
+/** Reads the defaults that a migration has recorded for this node. The configuration overrides them. */
+export function readDefaults(dataDir: string): Config | undefined {
+  return new StateFile({
+    path: join(dataDir, 'defaults.json'),
+    parse: (value) => shape.record({ hideGpus: shape.boolean })(value, 'defaults'),
+    onDamage: { type: 'refuse', remedy: 'delete it, and set `plugins.aem.hideGpus` if you need it' },
+  }).read()
+}
+
+/** Reads the plugin's settings. Throws `CONFIG_MALFORMED`. */
+export function readSettings(config: Config): JobSettings {
   const { batch } = config
   const copiesCount = copiesOf(config)
   // Apply the replicated size limit even while this node is alone, because its jobs move to a replicated log later.
@@ -74,8 +84,7 @@ export function readSettings(config: Config, { isUpgraded }: { readonly isUpgrad
     copiesCount,
     cores: capacityOf(config, 'cores'),
     memoryBytes: capacityOf(config, 'memoryBytes'),
-    // Jobs written for the first release use GPUs without requesting them.
-    gpus: readGpuSettings({ hideGpus: !isUpgraded, ...config }, process.env),
+    gpus: readGpuSettings(config, process.env),
     preempts: preemptsOf(config),
     graceMsMax: graceLimitOf(config),
     keepMs: keepOf(config),

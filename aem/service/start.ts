@@ -1,7 +1,6 @@
 import { startOrUndo } from '../../lib/common/index.ts'
 import type { GridFiles, Host, RunningPlugin } from '../../overlay/contract/index.ts'
 import { JobAgent } from '../protocol/index.ts'
-import { isFromFirstRelease } from '../store/index.ts'
 import {
   advertise,
   assemble,
@@ -15,7 +14,7 @@ import {
   workerPortsOf,
   type Basis,
 } from './parts/index.ts'
-import { readSettings } from './settings.ts'
+import { readDefaults, readSettings } from './settings.ts'
 
 /**
  * Starts the job plugin by connecting `aem/protocol` to this machine's disks, processes and network. If a step fails,
@@ -23,8 +22,7 @@ import { readSettings } from './settings.ts'
  */
 export function startJobs(host: Host): Promise<RunningPlugin> {
   return startOrUndo(host.log, async (cleanups) => {
-    const isUpgraded = await isFromFirstRelease(host.dataDir)
-    const settings = readSettings(host.config, { isUpgraded })
+    const settings = readSettings({ ...readDefaults(host.dataDir), ...host.config })
     const basis: Basis = {
       host,
       settings,

@@ -13,7 +13,8 @@ import tar, { type Headers } from 'tar-stream'
 import { RoostError, shape, type ShapeOf } from '../../overlay/index.ts'
 import { mapDiskError, syncDirectory } from '../data/index.ts'
 
-export const BACKUP_FORMAT = 1
+/** Format 2 differs only in that earlier releases refuse it, since they would not notice the data's newer layout. */
+export const BACKUP_FORMAT = 2
 const MANIFEST = 'roost-backup.json'
 const CHECKSUM = 'checksum'
 const MANIFEST_BYTES_MAX = 65_536

@@ -16,7 +16,7 @@ import type { BackupOptions } from './create.ts'
 import { declaredPaths } from './walk.ts'
 
 /** What belongs to the machine rather than to the node, and stays where it is. */
-const STAYS = /^(?:replaced|recovered|replacing\.json|launch\.json|daemon\.log.*|lost\+found|\.restore-\w+)$/
+const STAYS = /^(?:replaced|recovered|incomplete\.json|launch\.json|daemon\.log.*|lost\+found|\.restore-\w+)$/
 /** The limits that the machine's owner has set, and installed plugins. They outlast an identity. */
 const OWNER_SETTINGS = /^(?:offer\.json|policy\.json|package(?:-lock)?\.json|node_modules)$/
 
@@ -64,10 +64,10 @@ export async function requireStopped(dataDir: string): Promise<void> {
 export async function whileReplacing(dataDir: string, command: string, change: () => Promise<void>): Promise<void> {
   await requireStopped(dataDir)
   await chmod(dataDir, 0o700)
-  await writeMarker(dataDir, 'replacing.json', { command })
+  await writeMarker(dataDir, 'incomplete.json', { command })
   await change()
   await syncDirectory(dataDir)
-  await rm(join(dataDir, 'replacing.json'))
+  await rm(join(dataDir, 'incomplete.json'))
   await syncDirectory(dataDir)
 }
 
@@ -91,7 +91,7 @@ export async function resetIdentity(
   { dataDir, userDir, plugins }: Pick<BackupOptions, 'dataDir' | 'userDir' | 'plugins'>,
   isForced: boolean,
 ): Promise<string[]> {
-  if (!readMarker(dataDir, 'replacing.json')) {
+  if (!readMarker(dataDir, 'incomplete.json')) {
     if (!hasGrid(dataDir) && existsSync(join(dataDir, 'pending-join'))) return []
     requireNode(dataDir)
     if (!isForced && !readMarker(dataDir, 'clone.json'))

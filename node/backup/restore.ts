@@ -2,6 +2,7 @@ import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { dirname, join, relative } from 'node:path'
+import { requireKnownLayout } from '../../migrations/data/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { gridIn } from '../config/index.ts'
 import { isAlive, makePrivateDirectory, mapDiskError, readMarker, syncDirectory } from '../data/index.ts'
@@ -36,6 +37,7 @@ export async function restoreBackup(file: string, options: BackupOptions): Promi
     const user = await stageIn(userDir)
     const data = isNodeRestored ? await stageIn(dataDir) : undefined
     await readArchive(file, options, { user, ...(data && { data }) })
+    if (data) requireKnownLayout(data)
     if (data) await writeRestoredMarker(data)
     const isOtherUser = manifest.user !== undefined && differ(join(user, 'user.key'), join(userDir, 'user.key'))
     // Any command creates a key if there is none. One that has never been in a grid is worth nothing.
@@ -85,7 +87,7 @@ async function removeAbandonedStages(directory: string): Promise<void> {
 async function requireVacant({ dataDir, userDir, isForced }: BackupOptions): Promise<void> {
   await requireStopped(dataDir)
   const state = stateIn(dataDir, userDir).filter((name) => name !== 'pending-join')
-  if (state.length === 0 || readMarker(dataDir, 'replacing.json')) return
+  if (state.length === 0 || readMarker(dataDir, 'incomplete.json')) return
   if (!['node.key', 'vo', 'groups', 'plugins', 'instance.json'].some((name) => state.includes(name)))
     throw new RoostError('CONFLICT', `${dataDir} is neither empty nor a data directory`, {
       hint: 'name an empty directory with --data',

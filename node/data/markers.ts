@@ -1,6 +1,7 @@
 /** Small JSON files in the data directory that record where it came from. The CLI and the daemon both read them. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { requireKnownLayout } from '../../migrations/data/index.ts'
 import { RoostError, shape, type ShapeOf } from '../../overlay/index.ts'
 import { StateFile } from '../../lib/common/disk/index.ts'
 
@@ -21,7 +22,7 @@ const MARKERS = {
   /** Another daemon was running with this identity, at `where`. */
   'clone.json': shape.record({ atMs, where: shape.text(1_024) }),
   /** The directory's contents are being replaced. */
-  'replacing.json': shape.record({ command: shape.text(64) }),
+  'incomplete.json': shape.record({ command: shape.text(64) }),
   /** The state has gone back in time. `stale` is absent until the first start; see `RestoredState` for the lists. */
   'restored.json': shape.record({
     atMs,
@@ -63,7 +64,7 @@ function markerFile<Of extends Name>(dataDir: string, name: Of): StateFile<Marke
 
 /** Throws if a restore or a reset of the identity was interrupted. */
 export function requireComplete(dataDir: string): void {
-  const replacing = readMarker(dataDir, 'replacing.json')
+  const replacing = readMarker(dataDir, 'incomplete.json')
   if (replacing)
     throw new RoostError('CONFLICT', `${dataDir} is incomplete, because \`${replacing.command}\` has not finished`, {
       hint: 'run that command again',
@@ -72,6 +73,7 @@ export function requireComplete(dataDir: string): void {
 
 /** Throws if a daemon must not start on this directory. */
 export function requireStartable(dataDir: string): void {
+  if (existsSync(`${dataDir}/.`)) requireKnownLayout(dataDir)
   requireComplete(dataDir)
   const clone = readMarker(dataDir, 'clone.json')
   if (clone) throw cloneError(clone)

@@ -3,6 +3,7 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { expect, onTestFinished, test } from 'vitest'
+import { migrateDataDirectory } from '../../migrations/data/index.ts'
 import { LedgerFile } from '../../plugins/monitor/alerts/ledger-file.ts'
 import { openSummaries } from '../../plugins/monitor/history/store/index.ts'
 import { ScrapeEndpoint } from '../../plugins/monitor/prometheus/endpoint.ts'
@@ -48,8 +49,12 @@ test('reads the tiers, the journal and the copies of a history', () => {
   expect(openSummaries(copies.summaries('peer'))[0]?.frames).toHaveLength(3)
 })
 
-test('reads and replaces published rows', () => {
-  const store = new RowStore(databaseOf('published.sql'), () => START_MS)
+test('reads and replaces published rows', async () => {
+  const dataDir = temporaryDirectory()
+  const path = join(dataDir, 'plugins/monitor/sql/published.sqlite')
+  cpSync(databaseOf('published.sql'), path)
+  await migrateDataDirectory(dataDir)
+  const store = new RowStore(path, () => START_MS)
   onTestFinished(() => store.close())
   expect([...store.batches('runs', 'other')]).toMatchObject([
     { member: 'member', atMs: START_MS, rows: [{ loss: 0.25 }] },

@@ -184,12 +184,9 @@ export const nodeSchema = z
     availability: availabilitySchema.optional(),
     isRevoked: z.boolean().optional().openapi({ description: 'True if the node was revoked.' }),
     isAway: z.boolean().optional().openapi({ description: 'True if the node is down and expected back.' }),
-    protocol: z
-      .int()
-      .optional()
-      .openapi({
-        description: 'The protocol version of a node that is up, but has another one. It counts as `left` and away.',
-      }),
+    protocol: z.int().optional().openapi({
+      description: 'The protocol version of a node that is up, but has another one. It counts as `left` and away.',
+    }),
     lastSeenAtMs: z.number().optional().openapi({ description: 'When a node that is down was last up, as Unix time.' }),
     sequence: z.number(),
     addresses: z.array(z.string()),

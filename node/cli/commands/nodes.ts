@@ -1,4 +1,11 @@
-import { PROTOCOL_VERSION, protocolMismatches, releaseOf, RoostError, type Attributes, type UnreachedNode } from '../../../overlay/index.ts'
+import {
+  PROTOCOL_VERSION,
+  protocolMismatches,
+  releaseOf,
+  RoostError,
+  type Attributes,
+  type UnreachedNode,
+} from '../../../overlay/index.ts'
 import {
   chooseFormat,
   inLocalTime,
@@ -45,7 +52,10 @@ async function listNodes(session: Session, { isExact }: { readonly isExact: bool
     for: node.protocol ? '' : isExact ? Math.round(node.sinceMs / 1_000) : durationText(node.sinceMs),
     ...machineCells(node.attributes, isExact ? String : sizeText),
     availability: node.availability?.kind ?? 'unknown',
-    'last seen': node.state !== 'suspect' && !node.protocol && node.sequence > 0 && node.lastSeenAtMs ? timeText(node.lastSeenAtMs) : '',
+    'last seen':
+      node.state !== 'suspect' && !node.protocol && node.sequence > 0 && node.lastSeenAtMs
+        ? timeText(node.lastSeenAtMs)
+        : '',
     lends: lendsText(node.attributes),
     maintenance: inLocalTime(String(node.attributes['Maintenance'] ?? '')),
     version: versionText(node),
@@ -58,11 +68,17 @@ async function listNodes(session: Session, { isExact }: { readonly isExact: bool
   if (isExact || checkVersions(reply.nodes).length > 0) columns.push('version')
   session.output.table(rows, columns)
   warnMissingNodes(session.output, reply.unreached)
-  for (const { message, hint } of protocolMismatches(reply.nodes)) session.output.progress(`${message}; ${hint}`, 'warning')
+  for (const { message, hint } of protocolMismatches(reply.nodes))
+    session.output.progress(`${message}; ${hint}`, 'warning')
 }
 
 /** Names a node's state. In JSON, a node that has shut down is `left`, and a revoked one `dead` or `left`. */
-export function stateText({ state, isAway, isRevoked, protocol }: Pick<NodeReport, 'state' | 'isAway' | 'isRevoked' | 'protocol'>): string {
+export function stateText({
+  state,
+  isAway,
+  isRevoked,
+  protocol,
+}: Pick<NodeReport, 'state' | 'isAway' | 'isRevoked' | 'protocol'>): string {
   if (isRevoked) return 'revoked'
   if (protocol !== undefined) return protocol < PROTOCOL_VERSION ? 'outdated' : 'newer'
   if (isAway) return 'away'

@@ -115,7 +115,8 @@ function countsText({ nodes, away = [] }: Status, listed: readonly NodeReport[])
     return `${Math.max(0, nodes[state] - apartCount)} ${stateText({ state })}`
   })
   const apart = Object.groupBy(away, ({ protocol }) => stateText({ state: 'left', isAway: true, protocol }))
-  for (const [name, { length }] of Object.entries({ ...apart, revoked })) if (length > 0) counts.push(`${length} ${name}`)
+  for (const [name, { length }] of Object.entries({ ...apart, revoked }))
+    if (length > 0) counts.push(`${length} ${name}`)
   return counts.join(', ')
 }
 

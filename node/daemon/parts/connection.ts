@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import type { Logger } from 'pino'
+import { migrateDataDirectory } from '../../../migrations/data/index.ts'
 import type { Discovery, Runtime } from '../../../overlay/index.ts'
 import type { DaemonAudit } from '../../audit/index.ts'
 import {
@@ -57,6 +58,9 @@ export async function connect(
   requireStartable(given.dataDir)
   const data = await openDataDirectory(given.dataDir)
   cleanups.defer(() => data.close())
+  await migrateDataDirectory(data.path)
+  // An earlier release may have been interrupted in a restore.
+  requireStartable(data.path)
   if (given.ephemeral) await prepareEphemeralStart(given)
   const restoredMarker = readMarker(data.path, 'restored.json')
   const isClient = await readClientMode(given)

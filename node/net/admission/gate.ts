@@ -7,13 +7,7 @@ import type { PeerId } from '../../../overlay/index.ts'
 import { answerAdmission, askAdmission, type Presenting } from './handshake.ts'
 import { ADMISSION_PROTOCOL, type PeerVersions } from './protocol-version.ts'
 import { askPull } from './roster-pull.ts'
-import {
-  abortConnection,
-  SETUP_TIMEOUT_MS,
-  type Admission,
-  type Admitted,
-  type Counters,
-} from '../base/index.ts'
+import { abortConnection, SETUP_TIMEOUT_MS, type Admission, type Admitted, type Counters } from '../base/index.ts'
 
 /**
  * The connection gate restricts protocols to grid members. The exceptions are admission with its roster pull, join,
@@ -359,7 +353,10 @@ export class Gate {
       this.#counters.add('gate_refused_connections')
       // `PeerVersions` logs a mismatch once.
       if (error.code !== 'PROTOCOL_MISMATCH')
-      this.#log.info({ peer, code: error.code, err: error, direction: connection.direction }, 'connection not admitted')
+        this.#log.info(
+          { peer, code: error.code, err: error, direction: connection.direction },
+          'connection not admitted',
+        )
       if (connection.direction === 'outbound') setTimeout(() => this.#abandon(connection, error), REFUSED_MS).unref()
     }
   }

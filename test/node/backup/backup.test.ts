@@ -164,7 +164,7 @@ test('leaves no file behind if a backup is interrupted', async () => {
 
 test('lets no daemon start until an interrupted restore is repeated', async () => {
   await createBackup(file, on('a'))
-  await writeMarker(at('a/data'), 'replacing.json', { command: 'roost restore' })
+  await writeMarker(at('a/data'), 'incomplete.json', { command: 'roost restore' })
   expect(() => requireStartable(at('a/data'))).toThrow('has not finished')
   await restoreBackup(file, on('a'))
   expect(() => requireStartable(at('a/data'))).not.toThrow()

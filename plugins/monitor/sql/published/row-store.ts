@@ -24,13 +24,13 @@ const BATCH_CHARS = 65_536
 const OVERHEAD_BYTES = 256
 
 // A batch is a part of a publication. `columns` and `totals` summarise the batches, so that no request reads all of
-// them. A source is the id of the publishing unit, or empty.
+// them. A source is the id of the publishing unit, or empty. Other members see a column until `shared_until_ms`.
 const SCHEMA = `
-  CREATE TABLE batches (id INTEGER PRIMARY KEY AUTOINCREMENT, name, member, source, job, at_ms, until_ms, count, bytes, rows);
+  CREATE TABLE batches (id INTEGER PRIMARY KEY AUTOINCREMENT, name, member, source, job, at_ms, until_ms, count, bytes, rows, is_shared);
   CREATE INDEX batches_by_name ON batches (name);
   CREATE INDEX batches_by_source ON batches (name, member, source);
   CREATE INDEX batches_by_expiry ON batches (until_ms);
-  CREATE TABLE columns (name, member, column_name, until_ms, UNIQUE (member, name, column_name));
+  CREATE TABLE columns (name, member, column_name, until_ms, shared_until_ms, UNIQUE (member, name, column_name));
   CREATE TABLE totals (member PRIMARY KEY, bytes);
   CREATE TRIGGER added AFTER INSERT ON batches BEGIN
     INSERT INTO totals VALUES (new.member, new.bytes) ON CONFLICT DO UPDATE SET bytes = bytes + new.bytes;
@@ -40,13 +40,7 @@ const SCHEMA = `
     DELETE FROM columns WHERE member = old.member AND name = old.name
       AND NOT EXISTS (SELECT 1 FROM batches WHERE name = old.name AND member = old.member);
   END;
-  PRAGMA user_version = 1;`
-// Every member can read the rows of format 1. Other members see a column until `shared_until_ms`.
-const TO_FORMAT_2 = `
-  ALTER TABLE batches ADD COLUMN is_shared DEFAULT 1;
-  ALTER TABLE columns ADD COLUMN shared_until_ms;
-  UPDATE columns SET shared_until_ms = until_ms;
-  PRAGMA user_version = 2;`
+  PRAGMA user_version = ${FORMAT};`
 
 export interface Publisher {
   /** The member's id, or empty for the user of a node without a member. */
@@ -79,7 +73,6 @@ export class RowStore {
       if (format > FORMAT) throw new Error('a later version of roost wrote them')
       if (format === 0)
         this.#database.exec(`PRAGMA auto_vacuum = FULL; PRAGMA journal_mode = WAL; BEGIN; ${SCHEMA} COMMIT`)
-      if (format < 2) this.#database.exec(`BEGIN; ${TO_FORMAT_2} COMMIT`)
       this.#database.exec(`PRAGMA journal_size_limit = ${4 * MIB}`)
     } catch (cause) {
       this.close()

@@ -1,0 +1,1 @@
+export { migrateDataDirectory, requireKnownLayout } from './runner.ts'
