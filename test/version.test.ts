@@ -3,6 +3,7 @@ import { cpSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { PROTOCOL_VERSION } from '../overlay/index.ts'
 import manifest from '../package.json' with { type: 'json' }
 import { findCommit } from '../scripts/build/commit.ts'
 import { DATA_RELEASES } from './compat/release.ts'
@@ -24,6 +25,10 @@ test.each([
 test('the manual lists the commits that the compatibility tests build', () => {
   const rows = read('docs/reference/versions.md').matchAll(/^\| [\d.]+ \| ([0-9a-f]{7,}) \|/gm)
   expect([...rows].map(([, commit]) => commit)).toEqual(DATA_RELEASES)
+})
+
+test('package.json has the protocol version, for rollouts to check', () => {
+  expect(manifest.protocolVersion).toBe(PROTOCOL_VERSION)
 })
 
 test('a build finds the commit of a checkout and of its archive, but not of a repository around a copy', () => {

@@ -39,6 +39,8 @@ export interface RemoteDaemon {
   /** The id of the version to deploy. */
   readonly version: string
   readonly isRunning: boolean
+  /** The running daemon's node. */
+  readonly id: string | undefined
   /** Whether the host is a node of this grid. One that has a certificate but no running daemon is taken to be. */
   readonly isJoined: boolean
   /** Whether a node of this grid has to be restarted, because it last ran another version. */
@@ -57,7 +59,7 @@ export interface StartedHost {
   readonly name: string
   /** The number of the running daemon's descriptor. */
   readonly sequence: number
-  /** Absent if the host runs a release before 0.4. */
+  /** Absent in the reply of a client. */
   readonly availability?: AvailabilityReport | undefined
   readonly warnings: readonly string[]
 }
@@ -68,6 +70,8 @@ export interface SshOptions {
 }
 
 export class RemoteHost {
+  /** Whether `inspect` has left its record on the host. */
+  isInspected = false
   readonly #host: Host
   readonly #options: SshOptions
 
@@ -82,6 +86,7 @@ export class RemoteHost {
       mkdir -p "$versions"; printf '%s\\n' ${tarballs.map(({ id }) => id).join(' ')} '# roost-versions/1' >"$record.next"
       echo "$(grep -sm 1 '^[0-9a-f]' "$record")"
       ls "$versions"`)
+    this.isInspected = true
     const [platform = '', current = '', ...installed] = text.split('\n')
     return { platform, current, installed }
   }
@@ -132,6 +137,7 @@ export class RemoteHost {
     return {
       version,
       isRunning: status !== undefined,
+      id: status?.id,
       isJoined: status ? status.grid.fingerprint === fingerprint : Boolean(certificate),
       isOutdated:
         isOtherVersion && (status ? status.grid.fingerprint === fingerprint : Boolean(current && certificate)),
@@ -188,7 +194,7 @@ export class RemoteHost {
 
   /** Deletes the versions that are no longer needed. Returns a warning if that fails. */
   async tidy(): Promise<string[]> {
-    // Releases before 0.4 lack the command.
+    // After a failed upgrade, the previous version may lack the command.
     const script = `rm -f "$record.next"; roost="$versions/$(grep -sm 1 '^[0-9a-f]' "$record" || true)/roost"
       if "$roost" uninstall --help 2>/dev/null | grep -q old-versions; then "$roost" --json uninstall --old-versions --yes; fi`
     return this.#runScript(script).then(

@@ -2,6 +2,7 @@ import { formatOf, type PackageEntry } from '../schema/index.ts'
 import { fetchSource, shortHash, sourceOf } from '../sources.ts'
 import { failure, type Change, type Context, type Drift } from '../types.ts'
 import { findManager, HALF_INSTALLED, matchesVersion } from './managers.ts'
+import { readDebianManifest, requireSameProtocol } from './protocol-check.ts'
 
 type Packages = readonly (readonly [name: string, entry: PackageEntry])[]
 
@@ -61,6 +62,7 @@ async function install(context: Context, packages: Packages, installed: Readonly
     const [actualName, version = ''] = (await manager.identify(context, file)).split(' ')
     if (actualName !== name || !matchesVersion(version, entry.version))
       throw failure(`the file for ${name} ${entry.version ?? ''}`.trim() + ` contains ${actualName} ${version}`)
+    if (name === 'roost' && manager.format === 'deb') requireSameProtocol(await readDebianManifest(context, file))
     const record = (): void => void packageFiles.set(name, { sha256: source.sha256, version })
     // Only the record tells two builds of one version apart, so it is written afterwards. roost's own package may
     // restart the daemon before that, and would be installed again and again.

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { attempt, canReplace, run, script } from '../programs.ts'
 import { scratchOf, shortHash, sourceOf } from '../sources.ts'
 import { failure, type Change, type Context, type Source } from '../types.ts'
+import { requireSameProtocol } from './protocol-check.ts'
 import { isSystemPackage, planSystemPackages } from './system.ts'
 import { unpack } from './unpack.ts'
 
@@ -57,6 +58,7 @@ async function installTarball(context: Context, source: Source, version: string 
     throw failure(`the file for roost ${version} contains roost ${actual}`)
   if (!(await attempt(context, [program, 'fleet', 'verify', '--help'])).stdout.includes('fleet verify'))
     throw failure(`roost ${actual} has no working fleet plugin, so this machine could not be managed afterwards`)
+  requireSameProtocol(await readFile(join(root, 'lib/roost/package.json'), 'utf8'))
   await writeFile(join(root, 'lib/roost', MARKER), source.sha256)
   await run(context, script(SWITCH, root, home), { label: `replacing ${home}`, asRoot: !canReplace(home) })
 }

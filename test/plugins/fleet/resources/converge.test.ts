@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, test } from 'vitest'
+import { PROTOCOL_VERSION } from '../../../../overlay/index.ts'
 import { resumeServices } from '../../../../plugins/fleet/resources/index.ts'
 import { defaultPackagesDir } from '../../../../plugins/fleet/service/resources/api.ts'
 import { describeProcess } from '../../../../node/client/index.ts'
@@ -215,11 +216,18 @@ describe('archives', () => {
   test('replace roost only with a version that runs and can be managed', async () => {
     const home = new Home()
     home.sh('mkdir -p lib/roost; echo old >lib/roost/roost')
-    const upgrade = (text: string): object => ({
-      packages: { roost: archiveOf(home.path, { 'roost-2/lib/roost/roost': text }) },
+    const upgrade = (text: string, manifest: object = { protocolVersion: PROTOCOL_VERSION }): object => ({
+      packages: {
+        roost: archiveOf(home.path, {
+          'roost-2/lib/roost/roost': text,
+          'roost-2/lib/roost/package.json': JSON.stringify(manifest),
+        }),
+      },
     })
     await expect(home.apply(upgrade('#!/bin/false'))).rejects.toThrow('the new roost exited with 1')
     await expect(home.apply(upgrade(prints('0.0.1')))).rejects.toThrow('no working fleet plugin')
+    for (const manifest of [{ version: '0.4.0' }, { protocolVersion: PROTOCOL_VERSION + 1 }])
+      await expect(home.apply(upgrade(prints('new "$@"'), manifest))).rejects.toThrow('has protocol version')
     await home.apply(upgrade(prints('new "$@"')))
     expect(home.sh('lib/roost/roost; cat lib/roost.previous/roost')).toBe('new\nold')
   })
