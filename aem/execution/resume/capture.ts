@@ -10,7 +10,6 @@ import {
   sha256Of,
   TimeSlice,
   type Chunk,
-  type Chunking,
   type Entry,
   type FileEntry,
 } from '../../data/folders/index.ts'
@@ -66,7 +65,6 @@ interface CaptureOptions {
   /** Restricts the capture to these files of the sandbox. */
   readonly only?: ReadonlySet<string> | undefined
   readonly bytesMax: number
-  readonly chunking: Chunking
   /** Stores a chunk, whose buffer is reused afterwards. */
   readonly write: (chunk: Uint8Array) => Promise<void>
 }
@@ -259,12 +257,7 @@ class FileReader {
   async #readSound(fd: number, change: Change, stats: Stats): Promise<FileEntry | undefined> {
     const { name, base } = change.entry
     const earlier = this.#earlier.get(change.path)
-    const isReusable = earlier && (!earlier.sizes || this.#options.chunking !== 'fixed')
-    if (
-      isReusable &&
-      isSameVersion(earlier, stats) &&
-      stats.ctimeMs + CLOCK_TICK_MS < (this.#options.earlier?.atMs ?? 0)
-    )
+    if (earlier && isSameVersion(earlier, stats) && stats.ctimeMs + CLOCK_TICK_MS < (this.#options.earlier?.atMs ?? 0))
       return earlier
     const known = this.#read.get(change.path)
     if (known?.ctimeMs === stats.ctimeMs && isSameVersion(known.entry, stats)) return known.entry
@@ -291,16 +284,15 @@ class FileReader {
 
   /** Stores a file's new chunks. Returns undefined if the file has shrunk. */
   async #store(fd: number, path: string, { size, mode, mtimeMs }: Stats): Promise<FileEntry | undefined> {
-    const { chunking } = this.#options
     const chunks: Chunk[] = []
-    for (const data of cutChunks(size, chunking, (into, position) => readSync(fd, into, { position }))) {
+    for (const data of cutChunks(size, 'content-defined', (into, position) => readSync(fd, into, { position }))) {
       const sha256 = sha256Of(data)
       if (!this.#stored.has(sha256)) await this.#options.write(data)
       this.#stored.add(sha256)
       chunks.push({ sha256, bytes: data.length })
       if (data.length < size && this.#slice.isOver) await this.#slice.next()
     }
-    const content = contentOf(chunks, chunking)
+    const content = contentOf(chunks, 'content-defined')
     if (content.size < size) return undefined
     return { type: 'file', path, mode: mode & 0o777, mtimeMs, ...content }
   }

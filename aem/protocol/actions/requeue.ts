@@ -4,7 +4,7 @@ import { hasTakenInput, isActive, replaced, type JobEventPayload, type JobView }
 
 /**
  * Returns the event that stops a job and queues it again, or undefined if it is already stopping. It is logged as a
- * preemption, which uses no retry and which every version can apply. Throws `CONFLICT` if the job may not run again.
+ * preemption, which uses no retry. Throws `CONFLICT` if the job may not run again.
  */
 export function requeued(view: JobView, reason: string): JobEventPayload | undefined {
   if (!isActive(view)) return undefined

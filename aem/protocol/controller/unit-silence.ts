@@ -173,8 +173,6 @@ export class UnitSilence {
     const decide: Decision = (view) => {
       const unit = view.units[index]
       if (!unit || unit.unitId !== unitId || isUnitOver(unit)) return undefined
-      // Released versions would read the event as dropping the units that are joining.
-      if (view.units.some(({ state }) => state === 'waiting')) return undefined
       const reason = describeWait(view, this.#ports.context.nameOf(node!), sinceMs, wait)
       if (view.silences?.some((silence) => silence.unit === index && silence.reason === reason)) return undefined
       const frozenMs = 'frozenMs' in wait ? wait.frozenMs : undefined

@@ -1,6 +1,6 @@
 /**
- * The conditions that software built for one kind of GPU puts on machines. They are added to a job's `where`, so that
- * daemons of every version apply them. Each holds on a machine that lacks the attribute.
+ * The conditions that software built for one kind of GPU puts on machines. They are added to a job's `where`. Each
+ * holds on a machine that lacks the attribute.
  */
 import { parseExpression, referencedNames } from '../../../overlay/index.ts'
 

@@ -149,10 +149,7 @@ export interface UnitStatus {
   readonly isSettled: boolean
 }
 
-/**
- * The reason that a worker gives for releasing a unit by itself. Do not reword it: controllers of every version compare
- * this text.
- */
+/** The reason that a worker gives for releasing a unit by itself. Do not reword it: it is stored, and compared. */
 export const CONTROLLER_TIMEOUT_REASON = 'its controller has not answered for an hour'
 
 /** Why a worker on a shared machine gives up a unit that it had not started before a restart. */

@@ -50,13 +50,12 @@ export function encodePieces(pieces: ReadableStream<Piece>): ReadableStream<Uint
   )
 }
 
-/** Yields the verified bytes of an untrusted response, whether or not it consists of pieces. */
+/** Yields the verified bytes of an untrusted response that consists of pieces. */
 export async function* decodeResponse(
-  { body, headers }: Response,
+  { body }: Response,
   resolve?: (reference: Reference) => Uint8Array | undefined,
 ): AsyncGenerator<Uint8Array, void, void> {
   if (!body) return
-  if (headers.get('content-type') !== PIECES_TYPE) return yield* body
   const [source, slice] = [body.values(), new TimeSlice()]
   try {
     for await (const { parts } of readBlocks(source)) {

@@ -90,8 +90,7 @@ export class RemoteResults {
     const [cancelled, keeps] = [new AbortController(), holdsBackups && follow]
     const cancellable = { ...call, signal: AbortSignal.any([call.signal, cancelled.signal]) }
     const response = await this.#requestLog(log, query, cancellable, keeps ? { [HOLDS_HEADER]: 'backup' } : {})
-    const isKept = keeps && response.headers.get('content-type') === PIECES_TYPE
-    const chunks = this.#relay(log, query, cancellable, response, isKept)
+    const chunks = this.#relay(log, query, cancellable, response, keeps)
     return new ReadableStream({
       async pull(controller) {
         const { done, value } = await chunks.next()

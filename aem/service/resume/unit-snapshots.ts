@@ -56,7 +56,6 @@ export async function takeSnapshot(store: FolderStore, unit: LocalUnit, bytesMax
     kill,
     only: order.tasks && order.index > 0 ? await new SandboxReplica(directory).listUncollected() : undefined,
     bytesMax,
-    chunking: 'content-defined',
     write,
   })
   const { sha256: snapshot, chunks } = encodeManifest(entries, 'content-defined')

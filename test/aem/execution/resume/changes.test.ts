@@ -37,10 +37,7 @@ async function sandboxWith(inputs = 'true') {
         onWrite(chunk)
       }
       const openFiles = new OpenFiles(work, () => [process])
-      return (earlier = await captureChanges(
-        { path, work, tmp },
-        { earlier, openFiles, bytesMax, write, chunking: 'fixed' },
-      ))
+      return (earlier = await captureChanges({ path, work, tmp }, { earlier, openFiles, bytesMax, write }))
     },
     async restoreTo(other: { path: string; work: string; tmp: string }): Promise<void> {
       const manifest = await decodeManifest([...encodeManifest(earlier!.entries).chunks.values()].slice(0, -1))

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { viewOf, type JobId } from '../../../../aem/protocol/index.ts'
+import { JOB_PLUGIN_ATTRIBUTES, viewOf, type JobId } from '../../../../aem/protocol/index.ts'
 import { OwnLogGroup } from '../../../../aem/protocol/log/own-group.ts'
 import { ReplicatedJobStore } from '../../../../aem/protocol/log/replicated-store.ts'
 import { RoostError, type PeerId, type Rebuild } from '../../../../overlay/index.ts'
@@ -22,8 +22,9 @@ class Grid {
   private constructor(seed: number) {
     this.sim = new Simulation({ seed, codecMode: 'strict' })
     this.nodes = new JobNodes(this.sim)
+    const uniform = uniformPopulation(1, 1)
     this.#grid = new OracleGrid(this.sim, {
-      population: uniformPopulation(1, 1),
+      population: { ...uniform, machine: (at) => ({ ...uniform.machine(at), attributes: JOB_PLUGIN_ATTRIBUTES }) },
       nodesCount: 6,
       onStart: (index, nodes, host) => {
         this.nodes.mount(host, { nodes, cores: index < 3 ? 0 : 4 })

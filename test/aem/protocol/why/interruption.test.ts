@@ -19,7 +19,7 @@ test('a silent unit is out of contact until its lease ends, and then frozen', ()
   expect(shown({ silences: [{ unit: 0, frozenAtMs: 1_000 }] })).toBe('frozen')
 })
 
-test('a silence without an end is that of an earlier release, or of a unit that never freezes', () => {
+test('a silence without an end was logged before 0.4, or of a unit that never freezes', () => {
   expect(shown({ silences: [{ unit: 0 }] })).toBe('frozen')
   expect(shown({ silences: [{ unit: 0 }], units: [{ ...UNIT, leaseMs: undefined }] })).toBe('running, out of contact')
 })

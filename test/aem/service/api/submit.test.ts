@@ -24,7 +24,13 @@ test('a submission is retried across a leader change', async () => {
     Response.json({ id: 'job' }),
   ]
   const routeSubmission = vi.fn(async (_options: { mayBeInterim: boolean }) => ({ leader: other }))
-  const logGroups = { admit: () => {}, view: () => undefined, routeSubmission, copiesOf: () => 3, copiesWanted: 3 }
+  const logGroups = {
+    requireAccepting: () => {},
+    view: () => undefined,
+    routeSubmission,
+    copiesOf: () => 3,
+    copiesWanted: 3,
+  }
   const policyOf = () => ({ require: () => {} })
   const controllers = {
     ask: async () => {
@@ -55,7 +61,7 @@ test('a new leader that lacks the folder of a submission is given it', async () 
   const jobs = new SubmitApi({
     self: origin,
     logGroups: {
-      admit: () => {},
+      requireAccepting: () => {},
       view: () => undefined,
       routeSubmission: async () => ({ leader: other }),
       copiesOf: () => 3,
@@ -128,7 +134,7 @@ test('a singleton waits for the quorum, because its predecessor may be running',
   const routeSubmission = vi.fn().mockRejectedValue(new RoostError('GROUP_UNREACHABLE', 'no quorum', { certain: true }))
   const jobs = new SubmitApi({
     self: origin,
-    logGroups: { admit: () => {}, view: () => undefined, routeSubmission },
+    logGroups: { requireAccepting: () => {}, view: () => undefined, routeSubmission },
     check: () => ({ ...check(), body: { ...check().body, description: { run: 'true', singleton: true } } }),
     crypto: new ManualEnv(origin).crypto,
   } as never)
@@ -151,7 +157,7 @@ test.each([
   }
   const jobs = new SubmitApi({
     self: origin,
-    logGroups: { admit: () => {}, view: () => undefined, routeSubmission },
+    logGroups: { requireAccepting: () => {}, view: () => undefined, routeSubmission },
     files: { mergeOffline },
     crypto: new ManualEnv(origin).crypto,
   } as never)

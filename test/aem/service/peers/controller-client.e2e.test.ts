@@ -23,14 +23,14 @@ interface Other {
   readonly jobs?: readonly string[]
   /** Id prefixes of the jobs that the node replicates and that currently have no controller. */
   readonly kept?: readonly string[]
-  /** Whether the node runs an older version that ignores the prefix filter. */
-  readonly isOld?: boolean
+  /** Whether the node is faulty, and ignores the prefix filter. */
+  readonly ignoresPrefix?: boolean
 }
 
 function among(...others: readonly Other[]): ControllerClient {
   const ids = IDS.slice(0, others.length)
   const peerFetch = (controller: string) => async (url: string) => {
-    const { jobs, kept = [], isOld } = others[ids.indexOf(controller)]!
+    const { jobs, kept = [], ignoresPrefix } = others[ids.indexOf(controller)]!
     const job = { owner: USER, controller, description, state: 'done', reason: '', units: [] }
     const views = jobs!.map((id, submittedAtMs) => ({ ...job, id: idOf(id), submittedAtMs }) as unknown as JobView)
     const query = jobListQuerySchema.parse(Object.fromEntries(new URL(url).searchParams))
@@ -43,7 +43,7 @@ function among(...others: readonly Other[]): ControllerClient {
     const dependencies = { agent: { views: () => views }, logGroups, archive, controllers } as never
     const there = new JobApi(dependencies, new JobResolver(dependencies))
     const asking = { caller: { via: 'peer' } } as never
-    return Response.json(await there.list(isOld ? { all: query.all } : query, asking))
+    return Response.json(await there.list(ignoresPrefix ? { all: query.all } : query, asking))
   }
   const nodes = { get: () => undefined, list: () => ids.map((id) => ({ id, state: 'alive' })) }
   const directory = { findControllers: async () => ids.slice(-1) }
@@ -66,7 +66,10 @@ test('a prefix finds a job among more nodes than are asked at a time', async () 
 
 test('a long prefix finds a job that has no provider record, and reports the nodes that it missed', async () => {
   const prefix = idOf('ab').slice(0, 10)
-  expect(await among({}, { jobs: ['ab'], isOld: true }).resolve(prefix)).toEqual({ id: idOf('ab'), controller: IDS[1] })
+  expect(await among({}, { jobs: ['ab'], ignoresPrefix: true }).resolve(prefix)).toEqual({
+    id: idOf('ab'),
+    controller: IDS[1],
+  })
   expect(await among({ jobs: [], kept: ['ab'] }).resolve(prefix)).toMatchObject({ controller: SUCCESSOR })
   await expect(among({}, { jobs: ['b'] }).resolve(prefix)).rejects.toMatchObject({ data: { unsearchedCount: 1 } })
 })
@@ -98,7 +101,7 @@ test.each([
 
 test('JOB_NOT_FOUND is returned only if every node was searched', async () => {
   await expect(among({ jobs: ['b', ...MANY_IDS] }).resolve('a')).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' })
-  for (const other of [{}, { jobs: ['ab', ...MANY_IDS], isOld: true }])
+  for (const other of [{}, { jobs: ['ab', ...MANY_IDS], ignoresPrefix: true }])
     await expect(among({ jobs: ['b'] }, other).resolve('a')).rejects.toMatchObject({
       code: 'PEER_UNREACHABLE',
       data: { unsearchedCount: 1 },

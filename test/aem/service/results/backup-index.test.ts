@@ -22,7 +22,7 @@ async function decode(text: string, chunkBytes: number): Promise<object> {
   return { ...(await decodeIndex(Readable.from(chunks), (entry) => entries.push(entry))), entries }
 }
 
-test('an index is the JSON that every release reads', () => {
+test('an index is the JSON that stored backups have', () => {
   for (const length of [0, 1, 2_001]) {
     const entries = Array.from({ length }, (_, at) => file(String(at)))
     expect(Buffer.concat([...encodeIndex(header, entries)]).toString()).toBe(JSON.stringify({ ...header, entries }))

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { expect, test, vi } from 'vitest'
+import { encodePieces } from '../../../../aem/service/folders/index.ts'
 import { BackupReceiver } from '../../../../aem/service/results/backup-receiver.ts'
 import { BackupStore } from '../../../../aem/service/results/backup-store.ts'
 import { RemoteResults } from '../../../../aem/service/results/remote-results.ts'
@@ -30,7 +31,8 @@ test('output continues from the worker where its backup broke off', async () => 
   }
   const ask = async (_: string, path: string): Promise<Response> => {
     const from = new URL(path, 'http://peer').searchParams.get('from')
-    return new Response(from === null ? ReadableStream.from(backup()) : 'one two'.slice(Number(from)))
+    const pieces = from === null ? backup() : [Buffer.from('one two').subarray(Number(from))]
+    return new Response(encodePieces(ReadableStream.from(pieces)))
   }
   const parts = { store: openStore(), controllers: { ask }, copies: { take() {} }, folders: { inputsOfJob() {} } }
   const receiver = new BackupReceiver(parts as never)

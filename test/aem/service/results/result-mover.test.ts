@@ -39,6 +39,8 @@ function setUp(full: readonly PeerId[] = []) {
     }
     const controllers: any = {
       async ask(to: PeerId, path: string, { body }: { body: Uint8Array }) {
+        // These nodes cannot read from each other, so backups are pushed in parts.
+        if (path === '/result-backups/offer') throw new RoostError('TRANSFER_FAILED', 'cannot fetch the backup')
         const [peer, message] = [nodes.get(to)!, decode(body)]
         if (path === '/result-backups') await peer.store.put(self, message)
         else if (path === '/result-backups/only') await peer.store.markOnlyCopies(self, message.unitIds)
