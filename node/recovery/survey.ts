@@ -249,10 +249,10 @@ export class GridSurvey {
       this.reports.set(node, await this.#ask(node, {}, timeoutMs))
     } catch (thrown) {
       const { code } = asRoostError(thrown)
-      // A slow machine must not be taken for a lost one.
-      const isAlive =
-        this.#parts.nodes.get(node)?.state === 'alive' && code !== 'PEER_UNREACHABLE' && code !== 'CONNECTION_LOST'
-      if (isAlive || code === 'MESSAGE_MALFORMED') this.silent.add(node)
+      // Neither a slow machine nor one that waits for an upgrade must be taken for a lost one.
+      const { state, protocol } = this.#parts.nodes.get(node) ?? {}
+      const isAlive = state === 'alive' && code !== 'PEER_UNREACHABLE' && code !== 'CONNECTION_LOST'
+      if (isAlive || protocol !== undefined || code === 'MESSAGE_MALFORMED') this.silent.add(node)
     }
   }
 
