@@ -66,7 +66,7 @@ export const KNOWN_ATTRIBUTES: readonly KnownAttribute[] = [
   ...known(false, 'set', undefined, 'StarvedUnits'),
   // The node's environment modules: their names or, if there are many, a Bloom filter of them.
   ...known(false, 'set', undefined, 'ModuleNames', 'ModuleFilter'),
-  // The newest job and catalog formats that the node reads; see `announcedFormat`.
+  // The newest job and catalog formats that the node reads.
   ...known(false, 'integer', undefined, 'JobFormat', 'CatalogFormat'),
   // The owner's limit on the bytes per second that restore copies. Absent if there is none.
   ...known(false, 'integer', undefined, 'RepairRate'),

@@ -52,7 +52,7 @@ export class LedgerHost {
 
   constructor(parts: LedgerHostDependencies) {
     this.#parts = parts
-    this.#placement = new ReplicaPlacement(LEDGER_KIND, parts, {
+    this.#placement = new ReplicaPlacement(parts, {
       isUnfit: parts.isRemoved,
       isPreferred: parts.isNeutral,
       search: () => this.#findHosts(),

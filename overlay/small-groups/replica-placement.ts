@@ -91,7 +91,6 @@ type GroupChanger = Pick<GroupAsker<never, never, never>, 'change'>
 
 /** Places the replicas of the groups of one kind. */
 export class ReplicaPlacement {
-  readonly #kind: string
   readonly #ports: PlacementPorts
   readonly #absences: Absences
   /** When each learner was first seen, for the groups that have one. */
@@ -99,8 +98,7 @@ export class ReplicaPlacement {
   readonly #defaults: PlacementOptions
 
   /** `defaults` applies to calls that pass no options. */
-  constructor(kind: string, ports: PlacementPorts, defaults: PlacementOptions = {}) {
-    this.#kind = kind
+  constructor(ports: PlacementPorts, defaults: PlacementOptions = {}) {
     this.#ports = ports
     this.#absences = new Absences(ports)
     this.#defaults = defaults
@@ -154,7 +152,7 @@ export class ReplicaPlacement {
       return members.slice(staying.length, size)
     }
     const found = this.#ports.nodes.hasSeveralCells?.() ? await options.search?.() : []
-    const candidates = this.listSpares(name, replicas, options, found)
+    const candidates = this.listSpares(replicas, options, found)
     if (takeUsable(candidates.map(({ id }) => id)).length === 0) return []
     const isOptional = staying.length < replicas.length && !replicas.some((node) => this.#isGone(node, options))
     return takeUsable(await this.#rankSpares(candidates, staying, { name, isOptional }, options))
@@ -167,19 +165,14 @@ export class ReplicaPlacement {
   }
 
   /** Lists the live nodes that may join a group, from the home cell and `found`, without asking them. */
-  listSpares(
-    name: string,
-    members: readonly PeerId[],
-    options = this.#defaults,
-    found: readonly PeerId[] = [],
-  ): NodeInfo[] {
-    const { nodes, groups } = this.#ports
+  listSpares(members: readonly PeerId[], options = this.#defaults, found: readonly PeerId[] = []): NodeInfo[] {
+    const { nodes } = this.#ports
     const local = nodes.list()
     const remote = found.filter((id) => !local.some((node) => node.id === id)).flatMap((id) => nodes.get(id) ?? [])
     return [...local, ...remote]
       .filter((node) => mayStoreOn(nodes, node))
       .filter(({ id, state }) => state === 'alive' && !members.includes(id) && !this.#isLeaving(id, options))
-      .filter(({ id }) => id !== options.uncounted && groups.recovery?.mayHost(this.#kind, name, id) !== false)
+      .filter(({ id }) => id !== options.uncounted)
   }
 
   /** Returns an inspector that also reports `obstaclesToLeaving`. */
@@ -208,7 +201,7 @@ export class ReplicaPlacement {
     const replicas = replicasOf(configuration)
     const others = [
       ...replicas.filter((node) => node !== leaving && this.#isUp(node)),
-      ...this.listSpares(name, replicas).map(({ id }) => id),
+      ...this.listSpares(replicas).map(({ id }) => id),
     ]
     if (others.length === 0) return []
     // `confirm` asks only a sample of a longer list.
@@ -237,7 +230,7 @@ export class ReplicaPlacement {
     if (!replicas.every((node) => this.#isUp(node))) return []
     const zones = new Set(replicas.map((node) => zoneOf(this.#ports, node)))
     const mayBeAny = !replicas.some((node) => options.isPreferred?.(node))
-    const candidates = this.listSpares(name, replicas, options).filter(({ id }) => {
+    const candidates = this.listSpares(replicas, options).filter(({ id }) => {
       if (!this.#staysUp(id) && zones.size === replicas.length) return false
       const going = this.#findLeastUseful([...replicas, id], [...replicas, id], options)
       if (going === undefined || going === id) return false

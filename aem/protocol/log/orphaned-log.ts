@@ -60,7 +60,7 @@ export class OrphanedLog {
     this.#dependencies = dependencies
     this.#name = name
     this.#client = client
-    this.#placement = new ReplicaPlacement(LOG_GROUP_KIND, dependencies.host)
+    this.#placement = new ReplicaPlacement(dependencies.host)
   }
 
   /** Makes the next changes to the group. Unless `isDue`, only urgent ones. Do not call it concurrently. */
@@ -211,8 +211,7 @@ export class OrphanedLog {
   }
 
   #isSpare(peer: PeerId): boolean {
-    const mayHost = this.#dependencies.host.groups.recovery?.mayHost(LOG_GROUP_KIND, this.#name, peer) === true
-    return mayHost && !membersOf(this.#group).includes(peer) && this.#isUp(peer)
+    return !this.#placement.isRetiring(peer) && !membersOf(this.#group).includes(peer) && this.#isUp(peer)
   }
 
   #isUp(peer: PeerId): boolean {

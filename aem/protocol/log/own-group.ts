@@ -62,7 +62,7 @@ export class OwnLogGroup {
   constructor(dependencies: OwnLogGroupDependencies) {
     this.#dependencies = dependencies
     this.#absences = new Absences(dependencies.host)
-    this.#placement = new ReplicaPlacement(LOG_GROUP_KIND, dependencies.host)
+    this.#placement = new ReplicaPlacement(dependencies.host)
     const copy = async (peer: PeerId): Promise<void> => {
       await this.#copyInputs([peer])
       dependencies.offerCheckpoints?.(peer)
@@ -77,9 +77,9 @@ export class OwnLogGroup {
 
   /** The group size that is possible now. */
   get reachableCount(): number {
-    const { host, name } = this.#dependencies
+    const { host } = this.#dependencies
     const options = this.#options
-    const spares = this.#placement.listSpares(name, [host.self], options).map(({ id }) => id)
+    const spares = this.#placement.listSpares([host.self], options).map(({ id }) => id)
     return this.isRetiring
       ? 1 + Math.min(options.count, spares.length)
       : this.#placement.countUseful([host.self, ...spares].slice(0, options.count))

@@ -128,7 +128,7 @@ class StateGroup {
       { answer: (from, request) => this.#registry.answer(from, NAME, request) },
     )
     const canHost = (node: PeerId): Promise<boolean> => this.#call(node, { type: 'look' }).then(Boolean, () => false)
-    this.#placement = new ReplicaPlacement(kind, host, probeCandidates({ runtime, groups, nodes, canHost }))
+    this.#placement = new ReplicaPlacement(host, probeCandidates({ runtime, groups, nodes, canHost }))
     this.#registry = new Registry({
       kind: { name: kind, cannotCreate: (_name, reason) => mayExist(kind, reason) },
       records: new NameRecords(join(host.dataDir, 'replicated', kind)),

@@ -170,10 +170,6 @@ export class GroupRecovery implements RecoveryView {
     )
   }
 
-  mayHost(_kind: string, _name: string, peer: PeerId): boolean {
-    return !this.retiring.has(peer)
-  }
-
   mayHoldSetAside(kind: string, name: string): boolean {
     const group = `${kind}.${name}`
     return this.#superseded().some((id) => splitGroupId(id).group === group && !this.#redundant.has(id))

@@ -10,8 +10,6 @@ export interface RecoveryView {
   isGivenUp(peer: PeerId): boolean
   /** Returns the order in force if `kind.name` has been rebuilt. Replies cached before it may be wrong. */
   rebuildOf(group: string): { readonly successor: string } | undefined
-  /** Returns whether a node may be given a replica of a group. */
-  mayHost(kind: string, name: string, peer: PeerId): boolean
   /** Returns whether this node may hold changes to a group that a rebuild has left out. Their data must be kept. */
   mayHoldSetAside(kind: string, name: string): boolean
   /** This node's set-aside replicas, for a plugin that merges their changes into the rebuilt groups. */

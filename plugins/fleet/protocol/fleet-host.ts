@@ -49,7 +49,7 @@ export class FleetHost {
   constructor(ports: HostPorts, client: FleetClient) {
     this.#ports = ports
     this.#client = client
-    this.placement = new ReplicaPlacement(FLEET_KIND, ports, probeCandidates(ports))
+    this.placement = new ReplicaPlacement(ports, probeCandidates(ports))
   }
 
   /** The share of the repair records that is used, or 0 without a replica. */

@@ -88,7 +88,7 @@ export class SpaceHost {
 
   constructor(ports: HostPorts) {
     this.#ports = ports
-    this.placement = new ReplicaPlacement(SPACE_KIND, ports, probeCandidates(ports))
+    this.placement = new ReplicaPlacement(ports, probeCandidates(ports))
   }
 
   /** Opens the stored replicas. No timer runs while there is none. */

@@ -43,9 +43,9 @@ function placementOf(
       list: () => all.filter(({ id }) => !remote.includes(id)),
       get: (id: string) => all.find((node) => node.id === id),
     },
-    groups: { recovery: { retiring: new Set(retiring), mayHost: () => true } },
+    groups: { recovery: { retiring: new Set(retiring) } },
   }
-  return new ReplicaPlacement('test', ports as never, options)
+  return new ReplicaPlacement(ports as never, options)
 }
 
 const groupOf = (voters: Iterable<string>) =>

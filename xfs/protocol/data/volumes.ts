@@ -90,7 +90,7 @@ export class Volumes {
   constructor(host: DataHost, objects?: () => Objects) {
     this.#objects = objects
     this.#host = host
-    this.placement = new ReplicaPlacement(VOLUMES_KIND, host, { confirm: (nodes) => confirmHosts(host, nodes) })
+    this.placement = new ReplicaPlacement(host, { confirm: (nodes) => confirmHosts(host, nodes) })
   }
 
   /** Starts hosting catalog replicas: those on disk, and any that this node is chosen for later. */
