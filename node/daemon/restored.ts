@@ -25,7 +25,7 @@ export async function startRestored(marker: Marker<'restored.json'>, parts: Part
   } = parts
   const others = (): Map<PeerId, string> => {
     const { view } = roster
-    // The roster may not list daemons of the first release.
+    // The roster of a grid created by release 0.1 may not list every machine yet.
     const ids = [...view.nodes.keys(), ...network.connected()].filter(
       (id) =>
         id !== network.self &&
