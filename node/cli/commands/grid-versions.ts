@@ -23,7 +23,7 @@ export function checkVersions(nodes: readonly Node[]): Check[] {
       name: 'mixed versions',
       state: 'warning',
       detail: parts.sort(compareNaturally).join('; '),
-      hint: 'upgrade the older machines one at a time; `roost nodes` lists them',
+      hint: 'upgrade the older machines; `roost nodes` lists them',
     },
   ]
 }

@@ -1,5 +1,6 @@
 import {
   availabilityOf,
+  protocolMismatches,
   replicasOf,
   RoostError,
   type GroupState,
@@ -74,14 +75,16 @@ export function catalogUnreachable(
     voters.length > 0 && !(hasMajority && down.length > 0)
       ? `needs ${Math.floor(voters.length / 2) + 1} of ${namesOf(voters).join(', ')}`
       : 'did not answer'
-  const details = down.length > 0 ? `; ${describeDownNodes(down)}` : ''
+  const [mismatch] = protocolMismatches(host.nodes.list().filter((node) => down.includes(node.name)))
+  const details = mismatch ? `; ${mismatch.message}` : down.length > 0 ? `; ${describeDownNodes(down)}` : ''
   return new RoostError('GROUP_UNREACHABLE', `volume ${name} is unreachable: its catalog ${reason}${details}`, {
     cause,
     certain: cause.certain,
     data: { ...cause.data, volume: name },
-    hint:
-      "start the nodes that are down (see `roost nodes`), or read the copies that are up with --stale; if the nodes are revoked or lost for good, the volume's owner or an admin can run `roost recover`" +
-      offlineAdvice(host, name, allowsOffline),
+    hint: mismatch
+      ? `${mismatch.hint}, or read the copies that are up with --stale`
+      : "start the nodes that are down (see `roost nodes`), or read the copies that are up with --stale; if the nodes are revoked or lost for good, the volume's owner or an admin can run `roost recover`" +
+        offlineAdvice(host, name, allowsOffline),
   })
 }
 
