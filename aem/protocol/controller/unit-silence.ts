@@ -15,6 +15,8 @@ import { canMove, describeWait, patienceFor, type Wait } from './patience.ts'
 const IN_TOUCH_MS = 20_000
 /** A longer gap between two reviews means that this node has slept. */
 const REVIEW_GAP_MS_MAX = 2 * FOLLOW_MS
+/** How long a node has to start its job plugin once its protocol version matches again. */
+const UPGRADED_START_MS = 120_000
 
 export interface SilencePorts {
   readonly context: JobContext
@@ -45,6 +47,8 @@ export class UnitSilence {
   readonly #job: ControlledJob
   readonly #index: number
   #downSinceMs = Infinity
+  /** When the unit's node was last known to be up with another protocol version. */
+  #otherProtocolMs = -Infinity
   #inTouchSinceMs: number
   #reviewedMs: number
   #logged: Wait['type'] | undefined
@@ -69,6 +73,7 @@ export class UnitSilence {
 
   #observe(unit: UnitView): void {
     const { nowMs } = this.#ports.context.runtime
+    if (this.#ports.nodes.get(unit.node!)?.protocol !== undefined) this.#otherProtocolMs = nowMs
     this.#downSinceMs = this.#isDown(unit) ? Math.min(this.#downSinceMs, nowMs) : Infinity
     if (nowMs - this.#reviewedMs > REVIEW_GAP_MS_MAX) this.#inTouchSinceMs = nowMs
     this.#inTouchSinceMs = this.#mayBeCutOff(unit) ? Infinity : Math.min(this.#inTouchSinceMs, nowMs)
@@ -200,9 +205,10 @@ export class UnitSilence {
     return state !== 'alive' && state !== 'suspect'
   }
 
-  /** Returns whether a wanted unit's node is up with another protocol version. It answers again after an upgrade. */
+  /** Returns whether a wanted unit's node is up with another protocol version, or is starting after its upgrade. */
   #awaitsUpgrade(unit: UnitView): boolean {
-    return this.#ports.nodes.get(unit.node!)?.protocol !== undefined && !isUnwanted(this.#job.view, unit)
+    const sinceMs = this.#ports.context.runtime.nowMs - this.#otherProtocolMs
+    return sinceMs < UPGRADED_START_MS && !isUnwanted(this.#job.view, unit)
   }
 
   #describeLoss(unit: UnitView): string {

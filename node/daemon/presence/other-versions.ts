@@ -10,7 +10,7 @@ const PROBE_MS = 60_000
 const PROBES_COUNT_MAX = 256
 
 export interface OtherVersionsParts {
-  readonly network: Pick<Network, 'runtime' | 'connect' | 'otherVersions'>
+  readonly network: Pick<Network, 'runtime' | 'connect' | 'isConnected' | 'otherVersions'>
   readonly remembered: Pick<KnownNodes, 'get' | 'list' | 'lastOf'>
   readonly roster: Pick<Roster, 'view'>
   readonly addressBook: Pick<AddressBook, 'contacts'>
@@ -58,7 +58,7 @@ export class OtherVersions implements Pick<Nodes, 'get' | 'list'> {
   }
 
   mismatches(): RoostError[] {
-    return protocolMismatches(this.#listUp())
+    return protocolMismatches(this.#listUp().filter(({ id }) => !this.#parts.network.isConnected(id)))
   }
 
   #listUp(): NodeInfo[] {

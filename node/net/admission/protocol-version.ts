@@ -14,6 +14,8 @@ const ANY_ADMISSION_PROTOCOL = /^\/roost\/admission\/([1-9]\d{0,5})$/
 
 /** How long a peer's other version is believed without news. It covers the restart in which the peer is upgraded. */
 const BELIEVED_MS = 600_000
+/** How long it is believed once the versions match. Until membership lists the peer, it would seem to be long gone. */
+const REJOIN_MS = 30_000
 /** The limit on remembered peers. The one with the oldest news is forgotten. */
 const PEERS_COUNT_MAX = 4_096
 
@@ -21,7 +23,7 @@ const PEERS_COUNT_MAX = 4_096
 export class PeerVersions {
   readonly #nowMs: () => number
   readonly #log: Log
-  readonly #others = new BoundedMap<PeerId, { readonly version: number; readonly seenMs: number }>(PEERS_COUNT_MAX)
+  readonly #others = new BoundedMap<PeerId, { readonly version: number; readonly untilMs: number }>(PEERS_COUNT_MAX)
   readonly #identified = new WeakMap<Connection, PromiseWithResolvers<number | undefined>>()
 
   constructor(nowMs: () => number, log: Log) {
@@ -40,7 +42,7 @@ export class PeerVersions {
   /** Returns a peer's version if it was recently up with one that differs from this node's. */
   of(peer: PeerId): number | undefined {
     const other = this.#others.get(peer)
-    return other && this.#nowMs() - other.seenMs < BELIEVED_MS ? other.version : undefined
+    return other && this.#nowMs() < other.untilMs ? other.version : undefined
   }
 
   /** Lists the peers for which `of` returns a version. */
@@ -64,9 +66,13 @@ export class PeerVersions {
   }
 
   #record(peer: PeerId, version: number | undefined): void {
-    if (version === undefined || version === PROTOCOL_VERSION) return void this.#others.delete(peer)
-    if (this.of(peer) !== version) this.#log.warn({ peer, version }, 'a peer has another protocol version')
-    this.#others.renew(peer, { version, seenMs: this.#nowMs() })
+    const before = this.#others.get(peer)
+    if (version !== undefined && version !== PROTOCOL_VERSION) {
+      if (this.of(peer) !== version) this.#log.warn({ peer, version }, 'a peer has another protocol version')
+      this.#others.renew(peer, { version, untilMs: this.#nowMs() + BELIEVED_MS })
+    } else if (before) {
+      this.#others.set(peer, { ...before, untilMs: Math.min(before.untilMs, this.#nowMs() + REJOIN_MS) })
+    }
   }
 
   #identificationOf(connection: Connection): PromiseWithResolvers<number | undefined> {

@@ -277,3 +277,18 @@ test('an awaited unit is stopped when its node learns of a cancellation that it 
   expect(await finish()).toMatchObject({ state: 'cancelled' })
   expect(process.exit).toEqual({ kind: 'signalled', signal: 'TERM' })
 })
+
+test('a job waits for a worker that is up with another protocol version, although a node is free', async () => {
+  const apart = new Set<PeerId>()
+  const { node, process, view, wait, finish } = await silence({
+    ranMs: 2 * MINUTE_MS,
+    wrapPorts: (_, { nodes }) => ({
+      nodes: { ...nodes, get: (id) => (apart.has(id) ? { state: 'left', protocol: 1 } : nodes.get(id)) },
+    }),
+  })
+  apart.add(node)
+  await wait(30)
+  expect([isFrozen(process), view().attempt]).toEqual([true, 1])
+  apart.clear()
+  expect(await finish()).toMatchObject({ state: 'done', attempt: 1 })
+})
