@@ -27,8 +27,9 @@ export class Jobs {
     const [daemon] = grid.daemons
     const status = (await (await grid.fetchOf(daemon!)('/status')).json()) as { grid: { fingerprint: string } }
     const { fingerprint } = status.grid
-    const others = await makeUsers({ dataDir: daemon!.dataDir, home: grid.dir }, fingerprint, usersCount - 1)
-    return new Jobs(grid, fingerprint, [await openUser(join(grid.dir, 'user')), ...others])
+    const userDir = join(grid.dir, 'user')
+    const others = await makeUsers({ dataDir: daemon!.dataDir, userDir, home: grid.dir }, fingerprint, usersCount - 1)
+    return new Jobs(grid, fingerprint, [await openUser(userDir), ...others])
   }
 
   /** Signs a submission without sending it. */

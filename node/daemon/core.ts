@@ -113,9 +113,11 @@ export class DaemonCore implements Core {
         ...(node.protocol !== undefined && { protocol: node.protocol }),
       }))
     const { isTurnedAway } = this.#parts.link
+    const waiting = this.#parts.migration.check()
+    if (waiting) warnings.push(`${waiting.detail}; ${waiting.hint}`)
     if (isTurnedAway) warnings.push(`${TURNED_AWAY.detail}; see \`roost doctor\``)
     for (const { message, hint } of this.#parts.otherVersions.mismatches()) warnings.push(`${message}; ${hint}`)
-    const unreachedPeers = isTurnedAway ? [] : this.#parts.reconnection.unreached()
+    const unreachedPeers = isTurnedAway || waiting?.state === 'failed' ? [] : this.#parts.reconnection.unreached()
     return {
       id: network.self,
       name: discovery.own().name,
@@ -153,7 +155,8 @@ export class DaemonCore implements Core {
   outages(): ReturnType<Core['outages']> {
     const { groups, discovery, plugins, link, vo, network } = this.#parts
     // To a machine that is no longer in the grid, all others seem to be down.
-    if (link.isTurnedAway || vo.roster.view.standingOf('node', network.self) === 'revoked') return Promise.resolve([])
+    const standing = vo.roster.view.standingOf('node', network.self)
+    if (link.isTurnedAway || standing === 'revoked' || standing === 'unknown') return Promise.resolve([])
     return listOutages({ groups, nodes: discovery, workload: plugins.service<Workload | undefined>('roost.workload') })
   }
 
@@ -241,12 +244,7 @@ export class DaemonCore implements Core {
     const labels = (terms.labels ?? []).map((label) => parseLabel(label))
     checkAttributes(Object.fromEntries(labels.map(({ name, value }) => [name, value])))
     this.#parts.policy.authorizeInvitation(requester, terms)
-    const { view } = vo.roster
     if (issuesFor(vo, caller)) return issueWithDeputies(this.#parts, { ...terms, requester, session })
-    if (!view.founding && ((terms.uses ?? 1) !== 1 || terms.role === 'node' || labels.length > 0))
-      throw new RoostError('CONFLICT', 'this grid does not support --uses, --role and --label yet', {
-        hint: 'upgrade roost on the machine that created the grid',
-      })
     return forwardInvite(this.#parts, signed, caller)
   }
 
@@ -291,9 +289,6 @@ export class DaemonCore implements Core {
 
   async setPolicy(text: string, options?: PolicyOptions): Promise<PolicyReport> {
     const warnings = await this.#parts.policy.set(text, options)
-    const outdated = this.#parts.link.outdated().map((id) => this.#parts.discovery.get(id)?.name ?? id)
-    if (text !== '' && outdated.length > 0 && this.#parts.policy.rules.ruleSet.rules.some(({ isLegacy }) => !isLegacy))
-      warnings.push(`an older roost enforces only the rules about files; upgrade it on ${outdated.join(', ')}`)
     return { ...this.policy(), warnings }
   }
 

@@ -1,3 +1,4 @@
+import { isEnrolmentRequest, RosterMigration } from '../../migrations/roster/index.ts'
 import type { PeerId, Plain, Runtime } from '../../overlay/index.ts'
 import { asRoostError, parseTicket, RoostError } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
@@ -17,6 +18,7 @@ export interface JoinedGrid {
   readonly vo: Vo
   readonly network: Network
   readonly link: RosterLink
+  readonly migration: RosterMigration
   readonly addressBook: AddressBook
   /** Seed nodes for discovery: the inviting node, and those in the address book. */
   readonly contacts: readonly { readonly peer: PeerId; readonly addresses: readonly string[] }[]
@@ -46,9 +48,9 @@ export async function enterGrid(
     nodeKey,
     nodeName: options.name,
     user: await openUser(options.userDir),
-    askAuthority: async (holders) => (await linked.promise).askAuthority(holders),
   }
   let vo = options.ticket === undefined ? await loadOrCreate(dependencies, options) : undefined
+  let migration = vo && (await RosterMigration.open(vo, dependencies, log))
   const entered = (): Vo => {
     if (vo === undefined) throw new RoostError('NOT_ADMITTED', 'this node has not joined a grid yet')
     return vo
@@ -63,15 +65,19 @@ export async function enterGrid(
     present: () => vo?.admission.present(),
     check: async (peer, presented, pull) => {
       entered()
+      migration?.noteCaller(peer, presented)
       return (await linked.promise).check(peer, presented, pull).catch(refuse('node.connect', peer))
     },
     catchUp: (peer, pull) => entered().admission.catchUp(peer, pull),
     onFailed: (error) => void linked.promise.then((link) => link.noteRefusal(error)),
     answerPull: (peer, request) => entered().admission.answerPull(peer, request),
-    join: (peer, request) =>
-      entered()
-        .admission.join(peer, request)
-        .catch(refuse(isLoginRequest(request) ? 'vo.login' : 'vo.join', peer)),
+    join: (peer, request) => {
+      const reply =
+        migration && isEnrolmentRequest(request)
+          ? migration.answer(peer, request)
+          : entered().admission.join(peer, request)
+      return reply.catch(refuse(isLoginRequest(request) ? 'vo.login' : 'vo.join', peer))
+    },
   }
   const listenOn = (port: number): Promise<Network> =>
     createNetwork(
@@ -97,6 +103,7 @@ export async function enterGrid(
   })
   try {
     vo ??= await redeem(dependencies, options, network, (texts) => saveLabels(new NodeStateStore(data, log), texts))
+    migration ??= await RosterMigration.open(vo, dependencies, log)
   } catch (error) {
     await network.stop()
     throw error
@@ -108,7 +115,7 @@ export async function enterGrid(
     hasJoined: options.ticket !== undefined,
   })
   linked.resolve(link)
-  if (options.ticket !== undefined && vo.certificates.isUnlisted) {
+  if (options.ticket !== undefined && isJoinIncomplete(vo)) {
     // The roster did not fit into the join reply. Admission fetches the rest.
     network.know(vo.contact.peer, [...(options.connect ?? []), ...vo.contact.addresses])
     await network
@@ -117,7 +124,12 @@ export async function enterGrid(
   }
   const deputies = options.ticket === undefined ? undefined : (parseTicket(options.ticket).deputies ?? [])
   addressBook.enter(vo.fingerprint, options.port === 0 ? (network.peerPort.endpoints()[0]?.port ?? 0) : 0, deputies)
-  return { vo, network, link, addressBook, contacts: contactsOf(vo, addressBook) }
+  return { vo, network, link, migration, addressBook, contacts: contactsOf(vo, addressBook) }
+}
+
+/** Returns whether the roster lacks the admission of this node or its user. */
+function isJoinIncomplete({ roster: { view }, certificates, member }: Vo): boolean {
+  return !view.nodes.has(certificates.node.id) || (member !== undefined && !view.members.has(member.id))
 }
 
 function addressesIn(ticket: string): string[] {

@@ -2,7 +2,7 @@ import { startTask, type Repeating } from '../../lib/common/index.ts'
 import { AVAILABILITY_ATTRIBUTE, type Discovery, type TaskRound } from '../../overlay/index.ts'
 import type { Log } from '../../overlay/contract/index.ts'
 import type { Network } from '../net/index.ts'
-import type { RosterLink } from './membership/index.ts'
+import type { Vo } from '../vo/index.ts'
 import type { KnownNodes, OwnAvailability } from './presence/index.ts'
 import type { SelfDescription } from './self-description.ts'
 
@@ -16,7 +16,7 @@ const MAINTENANCE_MS = 5_000
 export interface PeriodicTaskParts {
   readonly discovery: Discovery
   readonly network: Network
-  readonly link: RosterLink
+  readonly vo: Pick<Vo, 'certificates' | 'expiresAtMs'>
   readonly self: SelfDescription
   readonly availability: OwnAvailability
   readonly remembered: KnownNodes
@@ -25,7 +25,7 @@ export interface PeriodicTaskParts {
 
 /** Starts certificate renewal and descriptor updates. Returns a function that stops them. */
 export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
-  const { discovery, network, link, self, log } = parts
+  const { discovery, network, vo, self, log } = parts
   const every = (intervalMs: number, name: string, round: TaskRound): Repeating =>
     startTask({ runtime: network.runtime, log }, { name, intervalMs, keepsPace: true }, round)
   let renewedAtMs = Date.now()
@@ -34,7 +34,8 @@ export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
     every(MAINTENANCE_MS, 'certificate renewal', async () => {
       if (Math.abs(Date.now() - renewedAtMs) < RENEWAL_MS) return 'idle'
       renewedAtMs = Date.now()
-      await link.renew()
+      const isRenewed = await vo.certificates.renew()
+      if (isRenewed) log.info({ untilMs: vo.expiresAtMs }, 'certificate renewed')
     }),
     every(MEASURE_MS, 'machine measurement', async () => {
       await self.measure()
@@ -57,7 +58,6 @@ export function startPeriodicTasks(parts: PeriodicTaskParts): () => void {
   const stopAddresses = network.onAddresses((addresses) => discovery.update({ addresses }))
   const addresses = network.addresses()
   if (addresses.join() !== discovery.own().addresses.join()) discovery.update({ addresses })
-  void link.renew()
   return () => {
     stopAddresses()
     timers.forEach((timer) => timer.stop())

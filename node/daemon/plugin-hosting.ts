@@ -40,7 +40,7 @@ export interface PluginHostingDependencies {
   readonly gateway?: Host['gateway']
   readonly trust: Trust
   readonly audit: Audit
-  readonly policy: Omit<Policy, 'demand'>
+  readonly policy: Policy
   readonly placement: NonNullable<Policy['placement']>
   readonly maintenance: Maintenance
   readonly management?: Host['management']
@@ -135,7 +135,6 @@ export async function leaseHost(
       placement: dependencies.placement,
       declare: (schema) => policy.declare(schema),
       authorize: (request) => policy.authorize(request),
-      demand: (request) => policy.authorize(request),
     },
     maintenance: dependencies.maintenance,
     management: dependencies.management,

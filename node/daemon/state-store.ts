@@ -1,4 +1,4 @@
-import type { AttributeValue, SignedPolicy, Plain } from '../../overlay/index.ts'
+import type { AttributeValue, Plain } from '../../overlay/index.ts'
 import type { Log, MaintenanceWindow } from '../../overlay/contract/index.ts'
 import { decode, encode } from '../codec/index.ts'
 import { DURABLE, mapDiskError, type DataDirectory, type Store } from '../data/index.ts'
@@ -6,10 +6,7 @@ import { DURABLE, mapDiskError, type DataDirectory, type Store } from '../data/i
 /** The size limit for one stored value. A larger or corrupt value is treated as missing. */
 const VALUE_BYTES_MAX = 4 * 1024 * 1024
 
-/**
- * The daemon's own persistent state: discovery state, the policy, and the labels and maintenance windows set at run
- * time.
- */
+/** The daemon's own persistent state: discovery state, and the labels and maintenance windows set at run time. */
 export class NodeStateStore {
   readonly #path: string
   readonly #store: Store
@@ -63,15 +60,6 @@ export class NodeStateStore {
   /** Saves the reasons for the plugins' drains. Throws `DISK_FULL` or `STORE_FAILED`. */
   saveDrains(drains: Readonly<Record<string, string>>): Promise<void> {
     return this.#write('drains', drains)
-  }
-
-  charter(): Promise<unknown> {
-    return this.#read('charter')
-  }
-
-  /** Saves the signed policy, whose database key is `charter`. Throws `DISK_FULL` or `STORE_FAILED`. */
-  savePolicy(signedPolicy: SignedPolicy): Promise<void> {
-    return this.#write('charter', signedPolicy)
   }
 
   async #read(key: string): Promise<unknown> {

@@ -88,7 +88,6 @@ export class IdentityGuard {
       check: async (peer, presented, pull) => {
         const admitted = await inner.check(peer, presented, pull)
         const { instance } = parsePresented(presented)
-        if (instance === undefined) return admitted
         const objection = await this.#registry?.check(peer, instance)
         if (objection)
           throw new RoostError('IDENTITY_IN_USE', 'another daemon is running with the same identity', {

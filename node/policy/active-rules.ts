@@ -1,7 +1,7 @@
 import { asRoostError } from '../../overlay/index.ts'
 import type { Question } from './entities.ts'
 import { denialText, RuleSet, type PolicySource } from './rule-set.ts'
-import { isLaterTerm } from './schema.ts'
+import { isCoreTerm } from './schema.ts'
 
 /**
  * A policy in force. The engine loads on the first request that the policy may cover. A policy that cannot be evaluated,
@@ -23,8 +23,9 @@ export class ActiveRules {
     return (this.#ruleSet ??= new RuleSet(this.source, this.#level))
   }
 
+  /** Returns false if no rule can cover an action, without loading the engine. See `PolicySource.names`. */
   mayCover(action: string): boolean {
-    return this.source.text !== '' && (this.source.names !== undefined || !isLaterTerm(action))
+    return this.source.text !== '' && (this.source.names !== undefined || !isCoreTerm(action))
   }
 
   /** Returns the rules and reasons that deny a request, or undefined if it is allowed. */

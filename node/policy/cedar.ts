@@ -54,10 +54,6 @@ export class Cedar {
     return unwrap(() => this.#engine.policyToJson(rule)).json
   }
 
-  formatRule(rule: Engine.PolicyJson): string {
-    return unwrap(() => this.#engine.policyToText(rule)).text
-  }
-
   parseSchema(schema: string): Engine.SchemaJson<string> {
     return unwrap(() => this.#engine.schemaToJson(schema)).json
   }

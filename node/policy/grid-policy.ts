@@ -1,17 +1,9 @@
 import type { PolicyOptions } from '../api/index.ts'
 import {
-  PolicyGossip,
-  signedPolicyShape,
-  charterWire,
-  verifyPolicy,
-  Mutex,
   policyDenied,
   RoostError,
   TICKET_MS_DEFAULT,
   type PeerId,
-  type SignedPolicy,
-  type PolicyGossipEnv,
-  type PolicyGossipEvent,
   type Log,
   type Policy,
   type PolicyRequest,
@@ -21,47 +13,25 @@ import type { Network } from '../net/index.ts'
 import type { TicketTerms, Vo } from '../vo/index.ts'
 import { ActiveRules } from './active-rules.ts'
 import type { NodeProfile } from './entities.ts'
-import { legacyTextOf } from './legacy-text.ts'
 import { requireNoMistakes, reviewPolicy, type ReviewedPolicy } from './review.ts'
 import { gridSchemas, type PolicySchemas } from './schema.ts'
 
 export interface GridPolicyDependencies {
-  readonly vo: Pick<
-    Vo,
-    'authorityId' | 'signPolicy' | 'isAuthority' | 'roster' | 'members' | 'joins' | 'admin' | 'requireAccess'
-  >
-  readonly network: Pick<Network, 'mount' | 'runtime' | 'connected' | 'onAdmitted' | 'penalize'>
-  /** Saves the signed policy durably. */
-  readonly keep: (signedPolicy: SignedPolicy) => Promise<void>
+  readonly vo: Pick<Vo, 'roster' | 'members' | 'joins' | 'admin' | 'requireAccess'>
+  readonly network: Pick<Network, 'runtime'>
   readonly log: Log
 }
 
-/**
- * This node's copy of the grid policy, which plugins consult. Admins set it in the roster. Daemons of the first release
- * know only a policy that the authority has signed, so the first machine translates it for them.
- */
-export class GridPolicy implements Omit<Policy, 'demand'> {
+/** This node's copy of the grid policy, which plugins consult. Admins set it in the roster. */
+export class GridPolicy implements Policy {
   readonly #dependencies: GridPolicyDependencies
-  readonly #gossip: PolicyGossip
-  readonly #env: PolicyGossipEnv
   readonly #declared = new Set<string>()
-  #signedPolicy: SignedPolicy | undefined
   #edition = 0
   #rules = new ActiveRules({ text: '' }, 'grid')
-  readonly #mutex = new Mutex()
 
-  /** Starts with the policy saved by the previous run, unless it belongs to a grid that this node has left. */
-  constructor(dependencies: GridPolicyDependencies, stored: unknown) {
-    const { vo, network } = (this.#dependencies = dependencies)
-    const signedPolicy = stored === undefined ? undefined : signedPolicyShape(stored, 'charter')
-    if (signedPolicy && verifyPolicy(vo.authorityId, signedPolicy, network.runtime.crypto))
-      this.#signedPolicy = signedPolicy
-    this.#gossip = new PolicyGossip(
-      { authority: vo.authorityId, neighbours: () => network.connected() },
-      this.#signedPolicy,
-    )
-    this.#env = network.mount(charterWire, this.#gossip, (event) => this.#onEvent(event))
-    network.onAdmitted((peer) => this.#gossip.announceVersion(peer, this.#env))
+  constructor(dependencies: GridPolicyDependencies) {
+    const { vo, network } = dependencies
+    this.#dependencies = dependencies
     vo.joins.authorizeTicket = ({ issuer, requester = issuer, role, uses, labels, expiresAtMs }) =>
       this.authorizeInvitation(vo.roster.view.memberOf(requester), {
         role,
@@ -150,50 +120,12 @@ export class GridPolicy implements Omit<Policy, 'demand'> {
     return Math.max(this.#edition + 1, Math.floor(this.#dependencies.network.runtime.wallMs))
   }
 
-  #onEvent(event: PolicyGossipEvent): void {
-    const { network } = this.#dependencies
-    if (event.type === 'refused') return network.penalize(event.peer, { protocol: 'charter', reason: event.reason })
-    this.#keep(event.charter)
-    this.#update()
-  }
-
-  #keep(signedPolicy: SignedPolicy): void {
-    this.#signedPolicy = signedPolicy
-    this.#inBackground(() => this.#dependencies.keep(signedPolicy))
-  }
-
   #update(): void {
     const { vo, log } = this.#dependencies
-    const signed = vo.admin.isFounderInCharge ? this.#signedPolicy : undefined
-    const { edition, text, names } = vo.roster.view.policy ?? {
-      edition: signed?.edition ?? 0,
-      text: signed?.policy ?? '',
-    }
-    if (edition !== this.#edition || text !== this.#rules.source.text) {
-      this.#edition = edition
-      this.#rules = new ActiveRules({ text, names }, 'grid')
-      log.info({ edition }, 'grid policy applied')
-    } else if (!/Group|Role/.test(text) && (vo.roster.view.policy || edition === 0)) return
-    if (vo.isAuthority) this.#inBackground(() => this.#mirror())
-  }
-
-  /** Copies a policy of the first release into the roster, or the roster's policy to daemons of the first release. */
-  async #mirror(): Promise<void> {
-    const { vo } = this.#dependencies
-    const [edition, rules] = [this.#edition, this.#rules]
-    let { text } = rules.source
-    if (edition > 0 && !vo.roster.view.policy && vo.admin.canSign) await vo.admin.setPolicy({ edition, text })
-    if (text !== '' && rules.source.names) text = legacyTextOf(rules.ruleSet, vo.members.list())
-    if (text === (this.#signedPolicy?.policy ?? '')) return
-    const signedPolicy = vo.signPolicy({ edition: Math.max(edition, this.#gossip.edition + 1), policy: text })
-    if (!signedPolicy) return
-    this.#keep(signedPolicy)
-    this.#gossip.spread(signedPolicy, this.#env)
-  }
-
-  #inBackground(save: () => Promise<void>): void {
-    this.#mutex
-      .run(save)
-      .catch((error: unknown) => this.#dependencies.log.error({ error }, 'failed to save the grid policy'))
+    const { edition = 0, text = '', names } = vo.roster.view.policy ?? {}
+    if (edition === this.#edition && text === this.#rules.source.text) return
+    this.#edition = edition
+    this.#rules = new ActiveRules({ text, names }, 'grid')
+    log.info({ edition }, 'grid policy applied')
   }
 }

@@ -101,7 +101,7 @@ export class NodePolicy {
 
   #review(text: string): ReviewedPolicy {
     try {
-      const schemas = { current: NODE_SCHEMA, legacy: NODE_SCHEMA }
+      const schemas = { current: NODE_SCHEMA, files: NODE_SCHEMA }
       return reviewPolicy(text, 'node', { members: this.#dependencies.members, schemas })
     } catch (thrown) {
       const { code, message, line = 1, column = 1 } = asRoostError(thrown)

@@ -58,8 +58,8 @@ export function reviewPolicy(
   }
   const ruleSet = new RuleSet({ text, names }, level)
   for (const line of ruleSet.validate(schemas)) warn(line, 'this rule can never match')
-  for (const { isLegacy, actions, json, line } of ruleSet.rules)
-    if (isLegacy && !actions && json.resource.op === 'All')
+  for (const { coversOnlyFiles, json, line } of ruleSet.rules)
+    if (coversOnlyFiles && json.resource.op === 'All')
       warn(line, 'this rule covers only files; to cover more, list its actions, such as Action::"job.submit"', {
         isMistake: !/"Var":"(resource|action)"/.test(JSON.stringify(json.conditions)),
       })

@@ -3,7 +3,7 @@ import { BoundedMap, RoostError } from '../../overlay/index.ts'
 import { Cedar } from './cedar.ts'
 import { cedarCallOf, type Question } from './entities.ts'
 import { locationOf, splitRules, withMemberIds, type PinnedName } from './policy-text.ts'
-import { isLaterTerm, isNodeAction, type PolicySchemas } from './schema.ts'
+import { isCoreTerm, isNodeAction, type PolicySchemas } from './schema.ts'
 import { vocabularyOf, type Vocabulary } from './vocabulary.ts'
 
 /** The number of cached decisions. Cedar takes 0.5 ms per request, and most requests resemble an earlier one. */
@@ -11,7 +11,7 @@ const DECISIONS_COUNT_MAX = 1_024
 
 export interface PolicySource {
   readonly text: string
-  /** Absent in a policy that the first release stored. */
+  /** Absent in a policy that release 0.1 stored, all of whose rules are about files. */
   readonly names?: readonly PinnedName[] | undefined
 }
 
@@ -30,8 +30,8 @@ export interface Rule {
   /** The actions in the rule's scope. Undefined if it leaves the action open. */
   readonly actions: ReadonlySet<string> | undefined
   readonly usesNode: boolean
-  /** Whether the rule could have been written for the first release. It then covers only that release's actions. */
-  readonly isLegacy: boolean
+  /** Whether the rule leaves the action open and mentions no name or core term. It then covers only plugins' actions. */
+  readonly coversOnlyFiles: boolean
 }
 
 /** What one rule says about a request. A rule that `fails` denies it, although Cedar itself would skip the rule. */
@@ -69,7 +69,8 @@ export class RuleSet {
           { hint: 'to restrict an action to some members, use: forbid (...) unless { ... };', ...location },
         )
       const { terms } = vocabularyOf([json])
-      const isLater = source.names !== undefined && (resolved !== text || [...terms].some(isLaterTerm))
+      const actions = actionsOf(json)
+      const isGeneral = source.names !== undefined && (resolved !== text || [...terms].some(isCoreTerm))
       return {
         id: json.annotations?.['id'] || undefined,
         reason: json.annotations?.['reason'] || undefined,
@@ -78,24 +79,18 @@ export class RuleSet {
         start,
         resolved,
         json,
-        actions: actionsOf(json),
-        usesNode: isLater && terms.has('context'),
-        isLegacy: level === 'grid' && !isLater,
+        actions,
+        usesNode: isGeneral && terms.has('context'),
+        coversOnlyFiles: level === 'grid' && !actions && !isGeneral,
       }
     })
   }
 
   /** Checks names and types, and returns the lines of the rules that can never match. Throws `POLICY_INVALID`. */
-  validate({ current, legacy }: PolicySchemas): number[] {
-    const isForFiles = ({ isLegacy, actions }: Rule): boolean => isLegacy && !actions
-    const others = this.cedar.validate(this.#textWithout(isForFiles), current)
-    return [
-      ...others,
-      ...this.cedar.validate(
-        this.#textWithout((rule) => !isForFiles(rule)),
-        legacy,
-      ),
-    ]
+  validate({ current, files }: PolicySchemas): number[] {
+    const generalText = this.#textWithout((rule) => rule.coversOnlyFiles)
+    const filesText = this.#textWithout((rule) => !rule.coversOnlyFiles)
+    return [...this.cedar.validate(generalText, current), ...this.cedar.validate(filesText, files)]
   }
 
   /** Returns the outcome of each rule that covers the action. */
@@ -134,7 +129,7 @@ export class RuleSet {
     let found = this.#byAction.get(action)
     if (found) return found
     const rules = this.rules.filter(
-      ({ actions, isLegacy }) => actions?.has(action) ?? !(isLegacy && isLaterTerm(action)),
+      ({ actions, coversOnlyFiles }) => actions?.has(action) ?? !(coversOnlyFiles && isCoreTerm(action)),
     )
     this.cedar.prepare(
       action,

@@ -50,13 +50,13 @@ action "space.create", "object.read", "object.write" appliesTo { principal: Memb
 entity Topic { name: String, space: String };
 action "topic.publish", "topic.subscribe" appliesTo { principal: Member, resource: Topic };`
 
-/** The types, actions and attributes that the first release lacks. */
-const LATER_TERMS: ReadonlySet<string> = new Set(
+/** The types, actions and attributes of the schema above, apart from those that rules about files also use. */
+const CORE_TERMS: ReadonlySet<string> = new Set(
   GRID_SCHEMA.match(/(?<=entity )(?!Member)\w+|\w+\.\w+|\b(?!name|principal|resource)\w+(?=:)/g),
 )
 
-export function isLaterTerm(term: string): boolean {
-  return LATER_TERMS.has(term)
+export function isCoreTerm(term: string): boolean {
+  return CORE_TERMS.has(term)
 }
 
 export function isNodeAction(action: string): boolean {
@@ -65,10 +65,10 @@ export function isNodeAction(action: string): boolean {
 
 export interface PolicySchemas {
   readonly current: string
-  /** The schema of the first release, for the rules that keep its meaning. */
-  readonly legacy: string
+  /** The schema for the rules that cover only files: what plugins declare. */
+  readonly files: string
 }
 
 export function gridSchemas(declared: Iterable<string>): PolicySchemas {
-  return { current: [GRID_SCHEMA, ...declared].join('\n\n'), legacy: ['entity Member;', ...declared].join('\n\n') }
+  return { current: [GRID_SCHEMA, ...declared].join('\n\n'), files: ['entity Member;', ...declared].join('\n\n') }
 }

@@ -2,7 +2,6 @@ import { join } from 'node:path'
 import {
   administer,
   currentIds,
-  FOUNDER,
   granteeOf,
   handoverOf,
   isSession,
@@ -140,8 +139,6 @@ export class VoAdmin {
       throw new RoostError('USAGE', `invalid member name ${JSON.stringify(name)}`, {
         hint: "use up to 40 letters and digits, with spaces and . _ - @ ' between them",
       })
-    if (!members.has(member))
-      throw new RoostError('CONFLICT', `${member} is not in the roster yet`, { hint: 'upgrade roost on their machine' })
     if ([...members.values()].some((one) => one.name === name && one.id !== member && !revocations.has(one.id)))
       throw new RoostError('CONFLICT', `another member is named ${name}`, { hint: 'choose another name' })
     await this.#commit([{ type: 'rename', member, name, replaces: currentIds(this.#view, { type: 'rename', member }) }])
@@ -271,12 +268,6 @@ export class VoAdmin {
   /** Throws the reason why the user cannot sign as an admin on this machine, if there is one. */
   requireCanSign(): void {
     this.#signer()
-  }
-
-  /** Whether the founder is still an admin, and the first machine may therefore set the policy by itself. */
-  get isFounderInCharge(): boolean {
-    const { founding, admins, trustsAuthority } = this.#view
-    return !founding || (trustsAuthority && admins.some(({ id }) => id === FOUNDER))
   }
 
   get #view(): RosterView {

@@ -20,8 +20,8 @@ export interface Certified {
   /** The member's name, or a node's id. */
   readonly name: string
   readonly role: Role
-  /** Whether the holder signed the certificate, which then proves nothing without the roster. */
-  readonly isSelfSigned?: boolean
+  /** False for a stored certificate that the authority issued, as it did up to release 0.4. */
+  readonly isSelfSigned: boolean
   readonly fromMs: number
   readonly untilMs: number
 }
@@ -43,26 +43,17 @@ export interface AuthorityCertificate {
 const CHECKED_COUNT_MAX = 4_096
 
 /**
- * Verifies, synchronously, that certificates were issued directly by one authority. Parsing uses OpenSSL through
- * node:crypto. The parts that OpenSSL does not validate, namely the subject alternative name and trailing bytes, must
- * match exactly what roost would write, so unusual encodings are rejected without being interpreted.
+ * Verifies, synchronously, that certificates were signed by their holders or by the grid's authority. That proves no
+ * membership: pass each result to `requireStanding`. Parsing uses OpenSSL through node:crypto. The parts that OpenSSL
+ * does not validate, namely the subject alternative name and trailing bytes, must match exactly what roost would write,
+ * so unusual encodings are rejected without being interpreted.
  */
 export class CertificateChecker {
   readonly authority: AuthorityCertificate
   readonly #checked = new BoundedMap<string, Certified>(CHECKED_COUNT_MAX)
 
-  readonly #acceptsSelfSigned: boolean
-
-  /** With `acceptsSelfSigned`, the caller must pass each result to `requireStanding`. */
-  constructor(authority: AuthorityCertificate, { acceptsSelfSigned = false } = {}) {
-    this.#acceptsSelfSigned = acceptsSelfSigned
+  constructor(authority: AuthorityCertificate) {
     this.authority = authority
-  }
-
-  /** Returns the holders of the recently verified member certificates. */
-  members(): Pick<Certified, 'id' | 'name'>[] {
-    const members = [...this.#checked.values()].filter(({ role, isSelfSigned }) => role === 'member' && !isSelfSigned)
-    return [...new Map(members.map(({ id, name }) => [id, { id, name }])).values()]
   }
 
   /**
@@ -87,7 +78,7 @@ export class CertificateChecker {
     return certified
   }
 
-  /** Verifies the authority's signature and returns the contents, ignoring the validity period. */
+  /** Verifies the signature and returns the contents, ignoring the validity period. */
   #signed(certificate: Uint8Array): Certified {
     if (certificate.length > CERTIFICATE_BYTES_MAX)
       throw invalid(`the certificate exceeds the limit of ${CERTIFICATE_BYTES_MAX} bytes`)
@@ -101,7 +92,7 @@ export class CertificateChecker {
 
   #read(x509: X509Certificate): Certified {
     const isSelfSigned = !x509.verify(this.authority.publicKey)
-    if (isSelfSigned && !(this.#acceptsSelfSigned && x509.verify(x509.publicKey)))
+    if (isSelfSigned && !x509.verify(x509.publicKey))
       throw invalid(`the certificate was not issued by grid ${this.authority.name}`)
     if (x509.ca) throw invalid('only the authority may have a CA certificate')
     const id = peerIdOf(ed25519KeyOf(x509))
@@ -118,7 +109,7 @@ export class CertificateChecker {
       name: commonName(x509),
       fromMs,
       untilMs: Math.min(untilMs, this.authority.untilMs),
-      ...(isSelfSigned && { isSelfSigned }),
+      isSelfSigned,
     }
   }
 }

@@ -94,7 +94,7 @@ export class CredentialFiles {
     // An interrupted creation leaves the recovery key too, and no roster.
     if ((await this.authorityKey()) && (!this.recoveryKey() || (await exists(this.rosterPath))))
       throw new RoostError('CONFLICT', `${join(this.#directory, AUTHORITY_KEY)} belongs to an existing grid`, {
-        hint: 'move vo/ away and join with a ticket from any member; if the grid is from the first release, first upgrade one of its machines and run `roost vo recover authority.key` there',
+        hint: 'move vo/ away and join with a ticket from any member; if the grid still runs release 0.1, first upgrade one of its machines and run `roost vo recover authority.key` there',
       })
     await this.createRecoveryKey()
     return await loadOrCreateKey(join(this.#directory, AUTHORITY_KEY))

@@ -1,56 +1,33 @@
-import { CERTIFICATE_MS, shape, toBase64url, type Roster, type RosterSigner } from '../../overlay/index.ts'
-import { decode } from '../codec/index.ts'
-import type { DataDirectory } from '../data/index.ts'
-import type { Authority } from './authority.ts'
+import type { ActOf, Roster, RosterSigner } from '../../overlay/index.ts'
+import { createCrypto, type Key } from '../keys/index.ts'
 import { CredentialFiles } from './credential-files.ts'
+import { systemUserName } from './names.ts'
+import { signerOf, type Vo, type VoDependencies } from './vo.ts'
 
-/** The table in which the first release stored tickets, under the hexadecimal hash of their secret. */
-export const RELEASED_TICKETS = 'tickets'
+interface Founding {
+  readonly authorityKey: Key
+  /** The name of the first admin. Default: the name in their certificate, or their login name. */
+  readonly name?: string | undefined
+  readonly terms: Pick<ActOf<'found'>, 'isInvitingRestricted' | 'unlistedUntilMs'>
+  /** Adds statements that the roster must never be without. */
+  readonly extend?: (draft: Roster, founder: RosterSigner) => void
+}
 
-const releasedTicket = shape.record({ expiresAtMs: shape.integer(), usedBy: shape.optional(shape.record({})) })
-
-/**
- * Starts the roster on the first machine, with its user as the admin. For a grid that the first release created, this
- * is the migration, and it takes over the unexpired tickets.
- */
+/** Starts the roster with this node, and with its user as the admin. It is saved in one atomic write. */
 export async function foundRoster(
-  roster: Roster,
-  {
-    data,
-    authority,
-    founder,
-    name,
-    node,
-    nodeName,
-    isNew,
-    wallMs,
-  }: {
-    readonly data: DataDirectory
-    readonly authority: Authority
-    readonly founder: RosterSigner
-    readonly name: string
-    readonly node: string
-    readonly nodeName: string | undefined
-    /** False for a migration. */
-    readonly isNew: boolean
-    readonly wallMs: number
-  },
+  vo: Vo,
+  { data, nodeKey, nodeName, wallMs = Date.now }: VoDependencies,
+  { authorityKey, name = vo.certificates.member?.name ?? systemUserName(), terms, extend }: Founding,
 ): Promise<void> {
   const recovery = (await new CredentialFiles(data).createRecoveryKey()).id
-  const origin = isNew ? { isInvitingRestricted: true } : { unlistedUntilMs: Math.floor(wallMs) + CERTIFICATE_MS }
-  roster.append(
-    { type: 'found', member: founder.id, name, node, ...(nodeName && { nodeName }), recovery, ...origin },
-    authority.signer,
-    wallMs,
+  const founder = signerOf({ nodeKey, user: vo.user })
+  const draft = vo.roster.copy()
+  draft.append(
+    { type: 'found', member: founder.id, name, node: nodeKey.id, ...(nodeName && { nodeName }), recovery, ...terms },
+    { id: authorityKey.id, crypto: createCrypto(authorityKey) },
+    wallMs(),
   )
-  for await (const [hash, bytes] of data.store(RELEASED_TICKETS).iterator()) {
-    const { expiresAtMs, usedBy } = releasedTicket(decode(bytes, { bytesMax: 1_024 }), 'stored ticket')
-    if (expiresAtMs <= wallMs) continue
-    const ticket = toBase64url(Buffer.from(hash, 'hex'))
-    roster.append(
-      { type: 'ticket', ticket, node, role: 'member', uses: usedBy ? 0 : 1, expiresAtMs, labels: [] },
-      founder,
-      wallMs,
-    )
-  }
+  extend?.(draft, founder)
+  vo.roster.merge(draft.entries.map(({ statement }) => statement))
+  await vo.rosterFile.save()
 }

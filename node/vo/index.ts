@@ -3,6 +3,10 @@ export { createVo, joinWithTicket, loadVo } from './open.ts'
 export type { Admission, Invitation, TicketTerms, Vo, VoDependencies } from './vo.ts'
 export { CatchUp } from './catch-up.ts'
 export {
+  admissionOf,
+  applicationOf,
+  AttemptLimit,
+  firstPageOf,
   isGridAddress,
   isLoginRequest,
   loginTicketSigner,
@@ -11,10 +15,18 @@ export {
   requestAdmission,
   withNodeProof,
   type CredentialSigner,
-  type Holders,
 } from './joining/index.ts'
 export { selfSign } from './authority.ts'
 export { GridUser } from './grid-user.ts'
-export { requireSession, requireStanding } from './standing.ts'
+export { CredentialFiles } from './credential-files.ts'
+export { foundRoster } from './founding.ts'
 export { resolveName } from './member-directory.ts'
-export { isNodeRemoved, requireNotRevoked, requireRole } from './standing.ts'
+export {
+  isNodeRemoved,
+  mayEnrol,
+  noRosterError,
+  requireNotRevoked,
+  requireRole,
+  requireSession,
+  requireStanding,
+} from './standing.ts'

@@ -7,22 +7,19 @@ const ID_PART_CHARS_MIN = 6
 /** Looks up members' names, roles and groups in the roster. */
 export class MemberDirectory implements Members {
   readonly #roster: Pick<Roster, 'view' | 'watch'>
-  readonly #known: () => readonly Member[]
   #index: { readonly view: RosterView; readonly groups: ReadonlyMap<PeerId, readonly string[]> } | undefined
 
-  /** `known` also lists the members who joined before the grid had a roster. */
-  constructor(roster: Pick<Roster, 'view' | 'watch'>, known: () => readonly Member[]) {
+  constructor(roster: Pick<Roster, 'view' | 'watch'>) {
     this.#roster = roster
-    this.#known = known
   }
 
   get(id: string): MemberProfile | undefined {
-    const member = this.#roster.view.members.get(id) ?? this.#known().find((known) => known.id === id)
+    const member = this.#roster.view.members.get(id)
     return member && this.profileOf(member)
   }
 
   list(): MemberProfile[] {
-    return this.#known().map((member) => this.profileOf(member))
+    return [...this.#roster.view.members.values()].map((member) => this.profileOf(member))
   }
 
   ownersOf(node: PeerId): string[] {

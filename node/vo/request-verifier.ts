@@ -9,10 +9,17 @@ import {
   parseSignedStatement,
   statementToSign,
 } from '../../overlay/index.ts'
-import type { Crypto, Roster } from '../../overlay/index.ts'
+import type { Crypto, PeerId, Roster } from '../../overlay/index.ts'
 import type { Member, SignedStatement } from '../../overlay/contract/index.ts'
-import type { CertificateChecker } from './check.ts'
-import { isDraining, requireNotRemoved, requireSession, requireStanding, continuingHandover } from './standing.ts'
+import type { CertificateChecker, Certified } from './check.ts'
+import {
+  isDraining,
+  mayEnrol,
+  requireNotRemoved,
+  requireSession,
+  requireStanding,
+  continuingHandover,
+} from './standing.ts'
 
 const DAY_MS = 86_400_000
 
@@ -69,8 +76,7 @@ export class RequestVerifier {
     // A draining or inherited job still shows the submission that its owner signed, for example to stage its output.
     const describesJob = ['job.submit', 'job.update', 'job.children'].includes(action)
     if (isFresh || !describesJob || !(isInherited || isDraining(view, signer, wallMs))) {
-      requireStanding(view, 'member', key === signer ? certified : { id: signer, isSelfSigned: true })
-      requireNotRemoved(view, signer)
+      this.#requireMember(signer, certified, !isFresh && STORED_REQUEST_MS.has(action))
     }
     this.#requireSignature(value, signed, action, name)
     if (isFresh) this.#nonces.take(signer, statement, wallMs)
@@ -94,11 +100,18 @@ export class RequestVerifier {
     const session = view.sessionOf(signer, key)
     if (!session || statement.atMs > view.endMsOf(session) + STATEMENT_AHEAD_MS_MAX)
       requireSession(view, { member: signer, key, wallMs: statement.atMs })
-    requireStanding(view, 'member', key === signer ? certified : { id: signer, isSelfSigned: true })
-    requireNotRemoved(view, signer)
+    this.#requireMember(signer, certified, STORED_REQUEST_MS.has(action))
     const { id, name } = view.members.get(signer) ?? certified
     this.#requireSignature(value, signed, action, name)
     return { id, name }
+  }
+
+  /** A job's stored requests may be from before its owner's enrolment. The authority's certificate then stands in. */
+  #requireMember(signer: PeerId, { id, isSelfSigned }: Certified, isStored: boolean): void {
+    const { view } = this.#parts.roster
+    const predatesRoster = isStored && id === signer && !isSelfSigned && mayEnrol(view, 'member', signer)
+    if (!predatesRoster) requireStanding(view, 'member', signer)
+    requireNotRemoved(view, signer)
   }
 
   /** Checks the signature and the action. `value` is the object from which `signed` was parsed. */

@@ -10,7 +10,6 @@ import {
   type Handover,
 } from '../../overlay/index.ts'
 import type { Statement } from '../../overlay/contract/index.ts'
-import type { Certified } from './check.ts'
 
 type Kind = 'node' | 'member'
 
@@ -26,18 +25,12 @@ export function requireNotRevoked(view: RosterView, kind: Kind, key: PeerId): vo
     })
 }
 
-/**
- * Checks that the holder of a certificate is in the grid. The roster decides, except for a key that it does not mention
- * and that the authority has certified: that is a node or member from the first release.
- */
-export function requireStanding(
-  view: RosterView,
-  kind: Kind,
-  { id, isSelfSigned }: Pick<Certified, 'id' | 'isSelfSigned'>,
-): void {
+/** Throws unless the roster lists a key as being in the grid. */
+export function requireStanding(view: RosterView, kind: Kind, id: PeerId): void {
   requireNotRevoked(view, kind, id)
   const standing = view.standingOf(kind, id)
-  if (standing === 'active' || (standing === 'unknown' && !isSelfSigned && view.trustsAuthority)) return
+  if (standing === 'active') return
+  if (kind === 'member' && !view.founding) throw noRosterError()
   if (kind === 'node' && view.nodes.get(id)?.hasLeft)
     throw new RoostError('CREDENTIAL_INVALID', `node ${id} has left the grid`, {
       hint: 'join again with a new ticket',
@@ -75,12 +68,21 @@ export function requireRole(
     })
 }
 
+/** Returns the error of a node whose grid is from release 0.1, until `migrations/roster` has brought it the roster. */
+export function noRosterError(): RoostError {
+  return new RoostError('AUTHORITY_UNREACHABLE', "this machine stays out of the grid until it has the grid's roster", {
+    hint: 'upgrade roost on the machine that created the grid, and start it; if it is lost, run `roost vo recover authority.key` with the backup of its key',
+  })
+}
+
+/** Returns whether a key may have joined under release 0.1, and may yet be enrolled; see `migrations/roster`. */
+export function mayEnrol(view: RosterView, kind: Kind, key: PeerId): boolean {
+  return view.standingOf(kind, key) === 'unknown' && view.trustsAuthority
+}
+
 /** Returns the error for a request that needs an admin. Its hint names the admins. */
 export function notAdminError({ founding, admins, members }: RosterView): RoostError {
-  if (!founding)
-    return new RoostError('DENIED', 'this grid has no admins yet', {
-      hint: 'upgrade roost on the machine that created the grid; if it is lost, run `roost vo recover authority.key` with its backup',
-    })
+  if (!founding) return noRosterError()
   const names = new Set(admins.map(({ member = '' }) => members.get(member)?.name))
   return new RoostError('DENIED', 'only an admin can do this', {
     hint: `ask ${[...names].join(' or ') || 'an admin'}; with a recovery file, run \`roost vo recover FILE\``,
@@ -144,8 +146,7 @@ export function continuingHandover(view: RosterView, member: PeerId, wallMs: num
 
 /** Returns whether a node that was once admitted has lost its place in the grid. */
 export function isNodeRemoved(view: RosterView, node: PeerId): boolean {
-  const standing = view.standingOf('node', node)
-  return standing !== 'active' && !(standing === 'unknown' && view.trustsAuthority)
+  return view.standingOf('node', node) !== 'active' && !mayEnrol(view, 'node', node)
 }
 
 /** Returns whether a removed member's running jobs may still continue. */

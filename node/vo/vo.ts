@@ -14,22 +14,19 @@ import {
   TICKET_MS_MAX,
   TICKET_SECRET_BYTES,
   formatTicket,
-  parsePresented,
-  signPolicy,
+  presentedCertificatesShape,
 } from '../../overlay/index.ts'
-import type { SignedPolicy, JoinReply, PeerId, Plain, Roster, RosterSigner } from '../../overlay/index.ts'
+import type { PeerId, Plain, Roster, RosterSigner } from '../../overlay/index.ts'
 import type { Member, Trust } from '../../overlay/contract/index.ts'
 import type { DataDirectory } from '../data/index.ts'
 import { createCrypto, memberIdOf, removeMemberCertificate } from '../keys/index.ts'
 import type { Key, User } from '../keys/index.ts'
-import { Authority } from './authority.ts'
 import type { Certified } from './check.ts'
 import { CertificateChecker } from './check.ts'
 import { CredentialFiles } from './credential-files.ts'
 import type { Credentials } from './credential-files.ts'
 import { VoAdmin } from './admin.ts'
-import { foundRoster, RELEASED_TICKETS } from './founding.ts'
-import { isLoginRequest, JoinService, LoginService, ticketKeysOf, type Holders } from './joining/index.ts'
+import { isLoginRequest, JoinService, LoginService, ticketKeysOf } from './joining/index.ts'
 import { MemberDirectory } from './member-directory.ts'
 import { OwnCertificates } from './own-certificates.ts'
 import { RequestVerifier } from './request-verifier.ts'
@@ -37,6 +34,8 @@ import type { RosterFile } from './roster-file.ts'
 import {
   isDraining,
   isNodeRemoved,
+  mayEnrol,
+  noRosterError,
   requireNotRemoved,
   requireSession,
   requireStanding,
@@ -53,8 +52,6 @@ export interface VoDependencies {
   /** The wall clock in Unix milliseconds. Like `nowMs`, it defaults to the system's and is replaced in tests. */
   readonly wallMs?: () => number
   readonly nowMs?: () => number
-  /** Fetches certificates for a joining node from the first machine. Resolves to undefined if it is unavailable. */
-  readonly askAuthority?: (holders: Holders) => Promise<JoinReply | undefined>
 }
 
 /** The credential checks behind the connection gate, which treats their values as opaque. */
@@ -108,6 +105,8 @@ export class Vo {
   readonly user: User | undefined
   readonly rosterFile: RosterFile
   readonly roster: Roster
+  /** The key that founded the grid, on the machine that keeps it. Nothing depends on it afterwards. */
+  authorityKey: Key | undefined
   /** The node that invited this one, with its addresses at that time. */
   readonly contact: { readonly peer: PeerId; readonly addresses: readonly string[] }
 
@@ -115,18 +114,17 @@ export class Vo {
   readonly #files: CredentialFiles
   readonly #signer: RosterSigner
   readonly #checker: CertificateChecker
-  #authority: Authority | undefined
 
   /** Use `createVo`, `loadVo` or `joinWithTicket` instead. */
-  constructor(parts: VoDependencies, { credentials, checker, authority, member, rosterFile }: VoState) {
-    const { nodeKey, user, askAuthority, wallMs = Date.now, nowMs = () => performance.now() } = parts
+  constructor(parts: VoDependencies, { credentials, checker, authorityKey, member, rosterFile }: VoState) {
+    const { nodeKey, user, wallMs = Date.now, nowMs = () => performance.now() } = parts
     const files = (this.#files = new CredentialFiles(parts.data))
     const crypto = createCrypto(nodeKey)
     const signer = (this.#signer = signerOf(parts))
     const roster = (this.roster = rosterFile.roster)
     this.#parts = { ...parts, wallMs }
     this.#checker = checker
-    this.#authority = authority
+    this.authorityKey = authorityKey
     this.rosterFile = rosterFile
     this.contact = { peer: credentials.authorityPeer, addresses: credentials.authorityAddresses }
     this.admin = new VoAdmin({ self: nodeKey.id, user, files, rosterFile, wallMs })
@@ -138,9 +136,7 @@ export class Vo {
     this.joins = new JoinService({
       self: nodeKey.id,
       signer,
-      authority: () => this.#authority,
-      askAuthority,
-      checker,
+      authority: checker.authority,
       rosterFile,
       crypto,
       wallMs,
@@ -154,19 +150,18 @@ export class Vo {
       rosterFile,
       wallMs,
       nowMs,
-      certify: async (node) => (authority ? this.joins.certify({ node }) : askAuthority?.({ node })),
     })
     this.admission = {
       present: () => ({ certificates: [this.certificates.nodeCertificate], roster: roster.summary.digest }),
       check: (peer, presented) => this.#checkPeer(peer, presented),
       catchUp: async (peer, pull) => {
         if (roster.view.standingOf('node', peer) === 'revoked') return
-        await pullRoster(roster, (request) => pull({ ...request, certificates: [this.certificates.nodeCertificate] }))
+        await pullRoster(roster, pull)
       },
       answerPull: (peer, request) => this.#answerPull(peer, request),
       join: (peer, request) => (isLoginRequest(request) ? logins : this.joins).answer(peer, request),
     }
-    this.members = new MemberDirectory(roster, () => this.knownMembers())
+    this.members = new MemberDirectory(roster)
     const requests = new RequestVerifier({ roster, checker, crypto, wallMs })
     this.trust = {
       members: this.members,
@@ -186,11 +181,6 @@ export class Vo {
     }
   }
 
-  /** The first machine. Until the grid has a roster, it is the only one that invites. */
-  get authorityPeer(): PeerId {
-    return this.roster.view.founding?.node ?? this.contact.peer
-  }
-
   get fingerprint(): string {
     return this.#checker.authority.fingerprint
   }
@@ -200,7 +190,7 @@ export class Vo {
   }
 
   get isAuthority(): boolean {
-    return this.#authority !== undefined
+    return this.authorityKey !== undefined
   }
 
   /** The authority's public key, encoded as a peer id. */
@@ -236,11 +226,9 @@ export class Vo {
       : undefined
   }
 
-  /** Returns the members in the roster, and any others whose certificates this daemon has verified since it started. */
+  /** Returns the members in the roster. */
   knownMembers(): Member[] {
-    const { members } = this.roster.view
-    const unlisted = this.#checker.members().filter(({ id }) => !members.has(id))
-    return [...members.values(), ...unlisted].map(({ id, name }) => ({ id, name }))
+    return [...this.roster.view.members.values()].map(({ id, name }) => ({ id, name }))
   }
 
   /** Throws if a member has been removed, unless their running jobs may still continue. */
@@ -250,7 +238,8 @@ export class Vo {
     const handover = resource?.type === 'Volume' && continuingHandover(view, member, wallMs)
     if (handover && handover.volumes.has(resource.id) && wallMs < handover.untilMs) return
     if (!isDraining(view, member, wallMs)) requireNotRemoved(view, member)
-    if (!view.members.has(member) && !this.#mayBeUnlisted(member))
+    if (!view.founding) throw noRosterError()
+    if (!view.members.has(member) && !this.#mayAwaitEnrolment(member))
       throw new RoostError('NOT_MEMBER', `${member} is not a member of the grid`)
   }
 
@@ -259,7 +248,8 @@ export class Vo {
     const { uses = 1, role = 'member', labels = [], deputies = [], requester = this.trust.user ?? this.#signer.id } = of
     const { view } = this.roster
     const node = this.#parts.nodeKey.id
-    requireStanding(view, 'node', this.certificates.node)
+    if (!view.founding) throw noRosterError()
+    requireStanding(view, 'node', node)
     if (!view.mayInvite(this.#signer.id) || view.hasEnded(this.#signer.id))
       throw new RoostError('DENIED', 'this machine cannot issue tickets', {
         hint: "run `roost invite` on a member's machine",
@@ -297,87 +287,40 @@ export class Vo {
   }
 
   /**
-   * Migrates a grid of the first release whose first machine is lost. This node takes that machine's place, and its
-   * user becomes the admin. Throws `CONFLICT` if the grid already has a roster.
-   */
-  async adoptAuthority(key: Key, name: string): Promise<void> {
-    const { data, nodeKey, nodeName, wallMs } = this.#parts
-    if (this.roster.view.founding || this.#authority)
-      throw new RoostError(
-        'CONFLICT',
-        "this is the authority's key, which makes an admin only in a grid that has never had one",
-        {
-          hint: 'ask an admin, or use a file from `roost vo backup`; invitations and renewals work without either',
-        },
-      )
-    const authority = (this.#authority = new Authority(key, this.#checker.authority))
-    try {
-      await this.#files.storeAuthorityKey(key)
-      const founding = { data, authority, founder: this.#signer, name, node: nodeKey.id, nodeName }
-      await foundRoster(this.roster, { ...founding, isNew: false, wallMs: wallMs() })
-    } catch (error) {
-      this.#authority = undefined
-      throw error
-    }
-    await this.rosterFile.save()
-  }
-
-  /** Signs a policy for daemons of the first release. Returns undefined except on the first machine. */
-  signPolicy(charter: Omit<SignedPolicy, 'signature'>): SignedPolicy | undefined {
-    return this.#authority && signPolicy(charter, this.#authority.crypto)
-  }
-
-  /**
-   * Renews the certificates if that is due, and returns whether it did. `request` sends a `JOIN_PROTOCOL` request to
-   * the first machine. Its failure is thrown only if the roster does not list this node.
-   */
-  renew(request: (peer: PeerId, request: Plain) => Promise<unknown>): Promise<boolean> {
-    return this.certificates.renew((asked) =>
-      this.isAuthority ? this.joins.answer(this.#parts.nodeKey.id, asked) : request(this.authorityPeer, asked),
-    )
-  }
-
-  /**
    * Leaves the grid by deleting the node's and the user's certificates. The authority's files are moved to `left/` in
    * the data directory instead. Do not use this object afterwards.
    */
   async leave(): Promise<void> {
     await this.rosterFile.close()
-    if (this.isAuthority) {
+    if (this.isAuthority)
       await this.#files.archive(`${this.name}-${this.fingerprint.slice(0, 16)}-${this.#parts.wallMs()}`)
-      await this.#parts.data.store(RELEASED_TICKETS).clear()
-    } else await this.#files.remove()
+    else await this.#files.remove()
     if (this.#parts.user !== undefined) await removeMemberCertificate(this.#parts.user, this.fingerprint)
   }
 
   #checkPeer(peer: PeerId, presented: unknown): { untilMs: number } {
-    const { certificates } = parsePresented(presented)
+    const { certificates } = presentedCertificatesShape(presented, 'admission')
     if (certificates.length !== 1) throw new RoostError('CREDENTIAL_INVALID', 'expected exactly one certificate')
     const certified = this.#checker.check(certificates[0]!, { role: 'node', id: peer, wallMs: this.#parts.wallMs() })
-    requireStanding(this.roster.view, 'node', certified)
+    requireStanding(this.roster.view, 'node', peer)
     return { untilMs: certified.untilMs + CLOCK_TOLERANCE_MS }
   }
 
   #answerPull(peer: PeerId, request: unknown): Plain {
     const pull = rosterPullShape(request, 'pull')
     const { nodes, revocations } = this.roster.view
-    try {
-      if (nodes.get(peer)?.hasLeft || (!nodes.has(peer) && !revocations.has(peer))) this.#checkPeer(peer, request)
-    } catch {
-      return { statements: [] }
-    }
-    return rosterPage(this.roster, peer, pull)
+    const isOutsider = nodes.get(peer)?.hasLeft || (!nodes.has(peer) && !revocations.has(peer))
+    return isOutsider ? { statements: [] } : rosterPage(this.roster, peer, pull)
   }
 
   /**
-   * Returns whether a key that the roster does not list may be a member's. Volume requests carry no certificate, so a
-   * migrated grid must allow for that until every member from the first release has renewed or expired.
+   * Returns whether a key may be that of a member who is not enrolled yet, and whose jobs still use volumes. Volume
+   * requests carry no certificate, so a migrated grid allows for that until all certificates from before have expired.
    */
-  #mayBeUnlisted(member: PeerId): boolean {
-    const { founding, trustsAuthority } = this.roster.view
-    if (!trustsAuthority || (member === this.trust.user && !this.member)) return false
-    const isMigrating = !founding || this.#parts.wallMs() < (founding.unlistedUntilMs ?? 0)
-    return isMigrating || this.#checker.members().some(({ id }) => id === member)
+  #mayAwaitEnrolment(member: PeerId): boolean {
+    const { view } = this.roster
+    if (member === this.trust.user && !this.member) return false
+    return mayEnrol(view, 'member', member) && this.#parts.wallMs() < (view.founding?.unlistedUntilMs ?? 0)
   }
 }
 
@@ -385,12 +328,12 @@ export class Vo {
 export interface VoState {
   readonly credentials: Credentials
   readonly checker: CertificateChecker
-  readonly authority: Authority | undefined
+  readonly authorityKey: Key | undefined
   readonly rosterFile: RosterFile
   readonly member: Certified | undefined
 }
 
 /** Returns the key that signs this node's tickets and admissions: its user's or, without a user, its own. */
-export function signerOf({ user, nodeKey }: VoDependencies): RosterSigner {
+export function signerOf({ user, nodeKey }: { readonly user?: User | undefined; readonly nodeKey: Key }): RosterSigner {
   return user ?? { id: nodeKey.id, crypto: createCrypto(nodeKey) }
 }

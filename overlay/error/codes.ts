@@ -198,8 +198,8 @@ export const ERROR_CODES = {
   },
   AUTHORITY_UNREACHABLE: {
     exit: EXIT.unreachable,
-    meaning: "the request needs the grid's first machine, which did not respond",
-    hint: 'start that machine, or try again when it is up',
+    meaning: 'the request needs a machine that can admit others, and none responded',
+    hint: "start a member's machine, or try again when one is up",
   },
   // network
   PEER_UNREACHABLE: {

@@ -4,7 +4,7 @@ import type { ActOf } from './statement.ts'
 
 /**
  * Any member can sign an admission, so a joining node signs its own name and user, and the admission carries that
- * consent. Daemons of the first release give none. Their admissions count only for a node that has no other kind.
+ * consent. Stored admissions of nodes that ran release 0.1 have none, and count only for a node that has no other kind.
  */
 
 const CONSENT_CONTEXT = 'roost/join/consent/1'
@@ -13,7 +13,7 @@ interface ConsentTerms {
   readonly fingerprint: string
   readonly nodeName: string | undefined
   readonly user: PeerId | undefined
-  /** The hash of the ticket's secret in base64url. Undefined for a renewal. */
+  /** The hash of the ticket's secret in base64url. Undefined for an admission without a ticket. */
   readonly ticket?: string | undefined
 }
 

@@ -3,17 +3,14 @@ import { CERTIFICATE_BYTES_MAX } from '../vo/index.ts'
 import { rosterPageShape } from './pull.ts'
 import { ticketLabelsShape } from './statement.ts'
 
-const certificate = shape.bytes(CERTIFICATE_BYTES_MAX)
-
-/** A `JoinReply` to a request with `hasRoster`. If it lacks certificates, the node and its user sign their own. */
-export const rosterJoinReplyShape = shape.record({
-  authority: certificate,
-  node: shape.optional(certificate),
-  member: shape.optional(certificate),
-  /** The start of the roster, which includes the trust anchor. Absent in a reply from the first release. */
-  roster: shape.optional(rosterPageShape),
-  labels: shape.optional(ticketLabelsShape),
-  /** False if the ticket admits only the machine. */
-  isMember: shape.optional(shape.boolean),
+/** The reply to a join or a login. The node and its user then sign their own certificates. */
+export const joinReplyShape = shape.record({
+  /** The authority's certificate, whose key has the grid's fingerprint. */
+  authority: shape.bytes(CERTIFICATE_BYTES_MAX),
+  /** The start of the roster, which includes the trust anchor. */
+  roster: rosterPageShape,
+  labels: ticketLabelsShape,
+  /** False if only the machine was admitted. */
+  isMember: shape.boolean,
 })
-export type RosterJoinReply = ShapeOf<typeof rosterJoinReplyShape>
+export type JoinReply = ShapeOf<typeof joinReplyShape>

@@ -107,7 +107,7 @@ const actShape = shape.union({
     ticket: shape.optional(ticket),
     /** The signature of the ticket's key over `ticketClaim`, in base64url. Required from a deputy. */
     claim: shape.optional(shape.text(86)),
-    /** The node's signature from `signConsent`. Absent for a guest, and for a daemon of the first release. */
+    /** The node's signature from `signConsent`. Absent for a guest, and for a node that joined while it ran release 0.1. */
     consent: shape.optional(shape.text(86)),
     /** The user whom the claim and the consent name, if the ticket admits only the machine. */
     claimant: shape.optional(shape.peerId),
@@ -152,7 +152,7 @@ const actShape = shape.union({
   policy: shape.record({
     edition: shape.integer(1),
     text: shape.text(POLICY_CHARS_MAX),
-    /** Absent in a policy from the first release, which covers only that release's actions. */
+    /** Absent in a policy that release 0.1 stored, which covers only files. */
     names: shape.optional(pinnedNamesShape),
     replaces: ids,
   }),

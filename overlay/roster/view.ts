@@ -127,7 +127,7 @@ export class RosterView {
     return this.appointments.some(({ isActive, isBackup }) => isActive && isBackup)
   }
 
-  /** Whether a certificate from the authority is enough for a key that the roster does not mention. */
+  /** Whether the authority's key, and the certificates that it once issued, can still admit anyone. */
   get trustsAuthority(): boolean {
     return !this.revocations.has(this.#authority)
   }
@@ -256,10 +256,6 @@ export class RosterView {
   /** Returns every key that has held a member's admin rights. */
   adminKeysOf(member: PeerId): PeerId[] {
     return this.appointments.filter((one) => one.member === member).map(({ key }) => key)
-  }
-
-  get hasLogins(): boolean {
-    return this.#memberOfLogin.size > 0
   }
 
   roleOf(member: PeerId): MemberRole {

@@ -16,13 +16,10 @@ const DAY_MS = 24 * 60 * 60 * 1000
 /** The lifetime of the authority's certificate. It is long because replacing it makes every node join again. */
 export const AUTHORITY_MS = 3_650 * DAY_MS
 
-/**
- * The lifetime of node and member certificates. The roster decides who is in the grid, but daemons of the first release
- * do not read it, so this limits how long they accept a revoked key.
- */
+/** The lifetime of node and member certificates. Their holders sign them; the roster decides who is in the grid. */
 export const CERTIFICATE_MS = 30 * DAY_MS
 
-/** Renewal starts after this fraction of the lifetime, which leaves 10 of 30 days to reach the authority. */
+/** Renewal starts after this fraction of the lifetime, which leaves 10 of 30 days for retries. */
 const RENEWAL_SHARE = 2 / 3
 
 /** The clock skew tolerated at both ends of a certificate's validity period. */

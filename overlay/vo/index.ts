@@ -7,10 +7,6 @@ export {
   roleUri,
 } from './certificate.ts'
 export type { Role } from './certificate.ts'
-export { signedPolicyShape, verifyPolicy, POLICY_CHARS_MAX, signPolicy } from './signed-policy.ts'
-export type { SignedPolicy } from './signed-policy.ts'
-export { PolicyGossip, charterWire } from './policy-gossip.ts'
-export type { PolicyGossipEnv, PolicyGossipEvent } from './policy-gossip.ts'
 export {
   verifyVolumeGrant,
   VOLUME_GRANT_ACTION,
@@ -21,17 +17,17 @@ export {
 } from './volume-grant.ts'
 export type { GrantRenewer, GrantUse, KeyedVolumeGrant, VolumeGrant } from './volume-grant.ts'
 export {
-  JOIN_PROTOCOL,
+  joinApplicationFields,
   POSSESSION_CONTEXT,
-  parseJoinReply,
   parseJoinRequest,
   parsePresented,
   possession,
+  presentedCertificatesShape,
 } from './messages.ts'
-export type { JoinReply, JoinRequest, Presented, UserRequest } from './messages.ts'
+export type { JoinApplication, JoinRequest, Presented, UserRequest } from './messages.ts'
 export { NAME_CHARS_MAX, isMemberName, isVoName } from './names.ts'
 export { nodePolicyWire } from './node-policy-wire.ts'
-export { isPolicyDenial, NO_TIME_LIMIT_SECONDS, pinnedNamesShape, policyDenied } from './policy.ts'
+export { isPolicyDenial, NO_TIME_LIMIT_SECONDS, pinnedNamesShape, POLICY_CHARS_MAX, policyDenied } from './policy.ts'
 export type { PlacementPolicy, Policy, PolicyDecision, PolicyNode, PolicyRequest } from './policy.ts'
 export {
   NONCE_BYTES,

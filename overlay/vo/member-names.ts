@@ -34,7 +34,7 @@ export interface MemberNames {
   inText(text: string): string
 }
 
-/** Asks the daemon for the names that it knows. Falls back to ids if it fails, as an older daemon does. */
+/** Asks the daemon for the names that it knows. Falls back to ids if it fails. */
 export async function loadMemberNames(context: {
   readonly output: { readonly json: boolean }
   fetch(url: string): Promise<{ json(): Promise<unknown> }>

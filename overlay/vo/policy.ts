@@ -1,6 +1,9 @@
 import { shape, type PeerId } from '../env/index.ts'
 import { RoostError } from '../error/index.ts'
 
+/** The maximum length of a policy in UTF-16 units, enough to list 1,000 members individually. */
+export const POLICY_CHARS_MAX = 65_536
+
 /** The time limit that rules see for a job without one: about 68 years, so that any upper bound catches it. */
 export const NO_TIME_LIMIT_SECONDS = 2 ** 31 - 1
 
@@ -36,8 +39,6 @@ export interface Policy {
   declare(schema: string): void
   /** Throws `DENIED` if this node's current policy forbids the request or cannot be evaluated. */
   authorize(request: PolicyRequest): void
-  /** @deprecated Use `authorize`. */
-  demand(request: PolicyRequest): void
 }
 
 /** Why a request is denied, or undefined if it is allowed. It is a promise, which never rejects, only if it takes time. */

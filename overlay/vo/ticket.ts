@@ -16,8 +16,7 @@ import { isVoName } from './names.ts'
  * Numbers are big-endian, and strings are a length byte followed by ASCII. The length detects truncation, and the
  * checksum detects any single wrong character. The peer id that ends every address is stored once.
  *
- * A deputy takes the place of one address, as `/deputy/ID/or/ADDRESS/or/ADDRESS`. The first release cannot dial that,
- * and skips it.
+ * A deputy takes the place of one address, as `/deputy/ID/or/ADDRESS/or/ADDRESS`.
  *
  * The format is not CBOR because protocol code imports no packages, and because a ticket of half the size is easier to
  * paste into an email.
@@ -47,7 +46,6 @@ export interface TicketContact {
 export const TICKET_DEPUTIES_MAX = 3
 const DEPUTY = '/deputy/'
 export const TICKET_PREFIX = 'roost1-'
-/** The first release recognises this prefix as that of another version. */
 const LOGIN_PREFIX = 'roost2-login-'
 export const TICKET_SECRET_BYTES = 16
 /** The default lifetime of a ticket. */

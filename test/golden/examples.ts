@@ -1,10 +1,9 @@
 import {
   applicationsWire,
   guestsWire,
-  charterWire,
   liveWire,
   membershipWire,
-  parseJoinReply,
+  joinReplyShape,
   parseJoinRequest,
   parsePresented,
   parseSignedStatement,
@@ -199,10 +198,13 @@ const fingerprint = '0123456789abcdef'.repeat(4)
 const user = { id: other, name: 'ada', proof: signature }
 const joinRequest: Examples<Exclude<JoinRequest, { type: 'claim' }>> = {
   redeem: { type: 'redeem', fingerprint, secret: signature.slice(0, 16), user },
-  renew: { type: 'renew', fingerprint, certificate: bytes, user: { ...user, certificate: bytes } },
 }
-const joinReply: JoinReply = { authority: bytes, node: bytes, member: bytes }
-const presented: Presented = { certificates: [bytes] }
+const joinReply: JoinReply = { authority: bytes, roster: { statements: [] }, labels: ['Site=lyon'], isMember: true }
+const presented: Presented = {
+  certificates: [bytes],
+  roster: 'A'.repeat(43),
+  instance: { run: 'r1', where: 'n1', signature: 'A'.repeat(86), startedAtMs: 1_795_000_000_000 },
+}
 const signed: SignedStatement = {
   statement: {
     action: 'job.cancel',
@@ -872,21 +874,6 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'link-1-reply', parse: linkWire.parseReply, examples: { reply: { padding: new Uint8Array(2) } } },
   { name: 'trim-1-request', parse: trimWire.parseRequest, examples: { request: { step: 'close' } } },
   { name: 'trim-1-reply', parse: trimWire.parseReply, examples: { reply: { agrees: true } } },
-  {
-    name: 'charter-1',
-    parse: charterWire.parse,
-    examples: {
-      have: { type: 'have', edition: 1_795_000_000_000 },
-      charter: {
-        type: 'charter',
-        charter: {
-          edition: 1_795_000_000_000,
-          policy: 'forbid (principal, action, resource);',
-          signature: new Uint8Array(64),
-        },
-      },
-    },
-  },
   ...historyProtocols,
   ...archiveProtocols,
   ...instanceProtocols,
@@ -924,7 +911,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'tunnel-1', parse: parseTunnelRequest, examples: { request: tunnelRequest } },
   { name: 'admission-1', parse: parsePresented, examples: { presented } },
   { name: 'join-1-request', parse: parseJoinRequest, examples: joinRequest },
-  { name: 'join-1-reply', parse: parseJoinReply, examples: { reply: joinReply } },
+  { name: 'join-1-reply', parse: (value) => joinReplyShape(value, 'reply'), examples: { reply: joinReply } },
   { name: 'statement-1', parse: (value) => parseSignedStatement(value), examples: { signed } },
   { name: 'aem-1-request', parse: jobWire.parseRequest, examples: jobRequest },
   {

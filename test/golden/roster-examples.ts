@@ -1,5 +1,4 @@
 import {
-  certifyWire,
   nodePolicyWire,
   parseJoinRequest,
   rosterAckWire,
@@ -178,15 +177,5 @@ export const rosterProtocols = [
     name: 'node-policy-1-reply',
     parse: nodePolicyWire.parseReply,
     examples: { allowed: {}, denied: { denial: 'no' } },
-  },
-  {
-    name: 'certify-1-request',
-    parse: certifyWire.parseRequest,
-    examples: { request: { node: key, member: key, statements } },
-  },
-  {
-    name: 'certify-1-reply',
-    parse: certifyWire.parseReply,
-    examples: { reply: { authority: bytes, node: bytes, member: bytes } },
   },
 ]

@@ -113,7 +113,7 @@ export function addMembershipCommands(
     .addHelpText('after', examples('vo recover lab.recovery'))
     .argument(
       '<file>',
-      'the recovery file, or authority.key for a grid of the first release (`-` reads standard input)',
+      'the recovery file, or authority.key for a grid that comes from release 0.1 (`-` reads standard input)',
     )
     .action(run('recover'))
   vo.command('rotate')

@@ -69,9 +69,9 @@ export class Enrolment {
     const { user } = claim
     if (claim.type !== 'claim' || !user)
       throw new RoostError('MESSAGE_MALFORMED', "expected a login, or a user's claim to a ticket")
-    const { member } = (await this.#ask(contact, { ...claim, isGuest: true })) as { readonly member?: Uint8Array }
+    await this.#ask(contact, { ...claim, isGuest: true })
     await this.#until((view) => view.members.has(user.id))
-    return { member }
+    return {}
   }
 
   get #user(): GridUser {

@@ -24,7 +24,6 @@ import type {
   StatementDraft,
 } from '../../api/index.ts'
 import type { Vo } from '../../vo/index.ts'
-import type { RosterLink } from '../membership/index.ts'
 import { Account, kindOf } from './account.ts'
 import type { Enrolment } from './enrolment.ts'
 
@@ -33,7 +32,6 @@ const ACTIVE_COUNT_MAX = 256
 
 export interface SessionDependencies {
   readonly vo: Vo
-  readonly link: Pick<RosterLink, 'outdated'>
   readonly network: Pick<Network, 'self' | 'addresses' | 'connected' | 'runtime'>
   readonly discovery: Pick<Discovery, 'get'>
   readonly enrolment: Enrolment
@@ -70,7 +68,6 @@ export class DaemonSessions implements SessionSurface {
     const member = this.#memberFor(caller)
     const account = this.#accountOf(member, caller)
     const act = { type: 'credential', member: member.id, ...fields, ...(ticket && { ticket }) } as const
-    this.#requireUpgraded()
     if (!isProvenCredential(act, { fingerprint: vo.fingerprint, crypto: withSshKeys(crypto) }))
       throw new RoostError('SIGNATURE_INVALID', 'the request does not prove possession of the key')
     if (ticket && ticket.expiresAtMs > wallMs + TICKET_MS_MAX)
@@ -195,9 +192,7 @@ export class DaemonSessions implements SessionSurface {
     const { vo, network } = this.#parts
     const { view } = vo.roster
     if (!view.members.has(id))
-      throw new RoostError('CONFLICT', `${name} is not in the grid's roster yet`, {
-        hint: 'upgrade roost on their machine, and on the one that created the grid',
-      })
+      throw new RoostError('CONFLICT', `${name} is not in the grid's roster`, { hint: 'see `roost doctor`' })
     return new Account(id, {
       view,
       current: member && keyOf(member),
@@ -221,15 +216,6 @@ export class DaemonSessions implements SessionSurface {
     return [{ peer: network.self, addresses: [...network.addresses()] }, ...neighbours].find(
       ({ addresses }) => addresses.length > 0,
     )
-  }
-
-  /** A catalog replica of the first release would reject a login's commands, and so diverge from the others. */
-  #requireUpgraded(): void {
-    const names = this.#parts.link.outdated().map((node) => this.#nodeName(node))
-    if (names.length > 0)
-      throw new RoostError('CONFLICT', `the older roost on ${names.join(', ')} cannot verify logins`, {
-        hint: 'upgrade it first',
-      })
   }
 
   #theftWarnings(account: Account, ending: readonly KeyHolder[], removed: readonly PeerId[]): string[] {

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { timeText } from '../../../lib/terminal/index.ts'
+import type { RosterMigration } from '../../../migrations/roster/index.ts'
 import { asRoostError, isAway, lastSeenAtMs, type Discovery } from '../../../overlay/index.ts'
 import type { DoctorReply } from '../../api/index.ts'
 import type { IdentityGuard } from '../../identity/index.ts'
@@ -11,7 +12,7 @@ import type { QuotaAdmin } from '../../quota/index.ts'
 import type { Vo } from '../../vo/index.ts'
 import type { OtherVersions } from '../presence/index.ts'
 import { RECONNECT_HINT } from '../reconnect/index.ts'
-import { checkCertificate, checkRenewal } from './certificate-check.ts'
+import { checkCertificate } from './certificate-check.ts'
 import { checkClock } from './clock-check.ts'
 import { checkLimits } from './limits-check.ts'
 import { TURNED_AWAY, checkMembership } from './membership-check.ts'
@@ -42,7 +43,8 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly vo: Vo
   readonly identity: Pick<IdentityGuard, 'checks'>
   readonly restored: Pick<RestoredState, 'checks'> | undefined
-  readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies' | 'isTurnedAway'>
+  readonly link: Pick<RosterLink, 'copies' | 'isTurnedAway'>
+  readonly migration: Pick<RosterMigration, 'check'>
   readonly groups: Pick<DaemonGroups, 'list' | 'failures' | 'recovery'>
   readonly plugins: PluginHost
   readonly quotas: Pick<QuotaAdmin, 'checks'>
@@ -62,32 +64,22 @@ const checkInstallation = watchInstallation()
 export async function checkHealth(parts: HealthDependencies): Promise<DoctorReply> {
   const tasks = [...(parts.network.runtime.tasks ?? [])].sort((one, other) => one.name.localeCompare(other.name))
   const { isTurnedAway } = parts.link
+  const waiting = parts.migration.check()
+  const isOutside = isTurnedAway || waiting?.state === 'failed'
   return {
     checks: [
       ...(parts.client ? [] : [checkListening(parts)]),
-      ...(isTurnedAway ? [TURNED_AWAY] : parts.client ? [] : [checkPeers(parts)]),
+      ...(isTurnedAway ? [TURNED_AWAY] : []),
+      ...(parts.client || isOutside ? [] : [checkPeers(parts)]),
       checkReach(parts),
       ...checkBans(parts),
       checkRefusals(parts),
       ...checkVersions(parts),
       ...(await checkClock(parts)),
       await checkDisk(parts),
-      checkCertificate(parts.vo, {
-        authorityName: parts.discovery.get(parts.vo.authorityPeer)?.name,
-        wallMs: Date.now(),
-      }),
-      ...checkRenewal(parts.vo.certificates.renewAtMs, {
-        authorityName: parts.discovery.get(parts.vo.authorityPeer)?.name,
-        canSelfSign: parts.vo.roster.view.standingOf('node', parts.network.self) === 'active',
-        usesAuthority: parts.vo.roster.view.trustsAuthority && !parts.vo.isAuthority,
-        wallMs: Date.now(),
-      }),
-      ...checkMembership(
-        parts.vo.roster.view,
-        parts.network.self,
-        parts.link.outdated().map((id) => parts.discovery.get(id)?.name ?? id),
-      ),
-      ...(parts.client || isTurnedAway ? [] : await (await parts.recovery()).checks()),
+      checkCertificate(parts.vo.expiresAtMs, Date.now()),
+      ...(waiting ? [waiting] : checkMembership(parts.vo.roster.view, parts.network.self)),
+      ...(parts.client || isOutside ? [] : await (await parts.recovery()).checks()),
       ...checkReplicas(parts),
       ...checkLimits(parts.vo, { groupsCount: parts.groups.list().length, wallMs: Date.now() }),
       ...(await parts.quotas.checks()),

@@ -13,7 +13,7 @@ const NEW_GRID =
 
 /** Warns about the limits that a grid approaches as it ages. */
 export function checkLimits(
-  vo: Pick<Vo, 'roster' | 'trust' | 'isAuthority' | 'gridExpiresAtMs'>,
+  vo: Pick<Vo, 'roster' | 'trust' | 'gridExpiresAtMs'>,
   { groupsCount, wallMs }: { readonly groupsCount: number; readonly wallMs: number },
 ): DoctorReply['checks'] {
   const { totalShare, memberShare } = vo.roster.usageOf(vo.trust.user)
@@ -22,7 +22,7 @@ export function checkLimits(
       name: 'replica groups',
       share: groupsCount / GROUP_COUNT_MAX,
       what: `this machine's ${GROUP_COUNT_MAX} replica groups`,
-      hint: 'remove volumes that you no longer need; their groups are freed once all their machines run this version of roost',
+      hint: 'remove volumes that you no longer need',
     },
     {
       name: 'roster size',
@@ -38,7 +38,7 @@ export function checkLimits(
     },
     {
       name: 'forwarded invitations',
-      share: vo.isAuthority ? 0 : countTicketsForOthers(vo) / TICKETS_FOR_OTHERS_MAX,
+      share: countTicketsForOthers(vo) / TICKETS_FOR_OTHERS_MAX,
       what: `the ${TICKETS_FOR_OTHERS_MAX} tickets that this machine issues for other members`,
       hint: 'those members can run `roost invite` on a node of their own',
     },

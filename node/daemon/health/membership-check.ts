@@ -13,22 +13,14 @@ export const TURNED_AWAY = {
 } as const satisfies Check
 
 /** Reports whether this node is still in the grid, and whether administration would survive the loss of a machine. */
-export function checkMembership(view: RosterView, self: PeerId, outdatedNames: readonly string[]): Check[] {
+export function checkMembership(view: RosterView, self: PeerId): Check[] {
   try {
-    requireStanding(view, 'node', { id: self })
+    requireStanding(view, 'node', self)
   } catch (thrown) {
     const { message, hint } = asRoostError(thrown)
     return [{ name: 'membership', state: 'failed', detail: message, hint }]
   }
   const warning = (name: string, detail: string, hint: string): Check => ({ name, state: 'warning', detail, hint })
-  if (!view.founding)
-    return [
-      warning(
-        'admins',
-        'joins and renewals still depend on the first machine',
-        'upgrade roost on the machine that created the grid; if it is lost, run `roost vo recover authority.key` with its backup',
-      ),
-    ]
   const admins = [...new Set(view.admins.map(({ member = '' }) => view.members.get(member)))].map(
     (admin) => admin?.name,
   )
@@ -44,14 +36,6 @@ export function checkMembership(view: RosterView, self: PeerId, outdatedNames: r
         'admin keys',
         `conflicting statements were signed with ${view.forked.join(', ')}`,
         'the key was copied or restored from an old backup; compare `roost vo members` on several machines, and settle it with `roost vo recover`',
-      ),
-    )
-  if (outdatedNames.length > 0)
-    checks.push(
-      warning(
-        'older daemons',
-        `revocations and roles are not enforced on ${outdatedNames.join(', ')}`,
-        'upgrade roost there',
       ),
     )
   return checks

@@ -19,22 +19,21 @@ import type { Caller } from '../../../overlay/contract/index.ts'
 const SINGLE_USE_DEPUTIES_COUNT = 2
 /** How long to wait for connections if too few possible deputies are connected. */
 const CONNECT_MS = 3_000
-/** How long another node may take to issue a ticket, and how many besides the first machine are asked. */
+/** How long another node may take to issue a ticket, and how many are asked. */
 const FORWARD_MS = 15_000
-const ISSUERS_COUNT_MAX = 3
+const ISSUERS_COUNT_MAX = 4
 /** The number of tickets for other members at which a node stops serving peers, so that they cannot fill its user's log. */
 export const TICKETS_FOR_OTHERS_MAX = 1_000
 
 export interface InvitationDependencies {
   readonly vo: Vo
-  readonly network: Pick<Network, 'self' | 'addresses' | 'connect' | 'peerFetch'>
+  readonly network: Pick<Network, 'self' | 'addresses' | 'connect' | 'connected' | 'peerFetch'>
   readonly discovery: Pick<Discovery, 'get' | 'list' | 'isNetworkBooted'>
-  readonly link: Pick<RosterLink, 'neighbours' | 'copies'>
+  readonly link: Pick<RosterLink, 'copies'>
 }
 
-/** Returns whether this node issues a caller's ticket. The first machine always does, as the first release expects. */
+/** Returns whether this node issues a caller's ticket. */
 export function issuesFor(vo: Vo, caller: Caller | undefined): boolean {
-  if (vo.isAuthority) return true
   if (!vo.roster.view.mayInvite(vo.trust.user ?? '')) return false
   return caller?.via !== 'peer' || countTicketsForOthers(vo) < TICKETS_FOR_OTHERS_MAX
 }
@@ -87,8 +86,8 @@ export async function issueWithDeputies(
 }
 
 /**
- * Passes a signed `vo.invite` request from a machine that cannot issue tickets to a member's machine or, failing that,
- * to the first one. A request from a peer goes only to the first machine, so that it cannot circulate.
+ * Passes a signed `vo.invite` request from a machine that cannot issue tickets to members' machines, live ones
+ * first. A request from a peer is not passed on, so that it cannot circulate.
  */
 export async function forwardInvite(
   { vo, network, discovery }: InvitationDependencies,
@@ -96,14 +95,14 @@ export async function forwardInvite(
   caller: Caller | undefined,
 ): Promise<Invitation> {
   const { view } = vo.roster
+  const alive = new Set(discovery.list().flatMap(({ id, state }) => (state === 'alive' ? id : [])))
   const issuers = [...(caller?.via === 'peer' ? [] : view.nodes.values())]
-    .filter(
-      ({ id, owners }) =>
-        discovery.get(id)?.state === 'alive' && [...owners].some((owner) => owner && view.mayInvite(owner)),
-    )
-    .flatMap(({ id }) => (id === network.self ? [] : [id]))
+    .filter(({ id, isClient }) => id !== network.self && !isClient && view.standingOf('node', id) === 'active')
+    .filter(({ owners }) => [...owners].some((owner) => owner && view.mayInvite(owner)))
+    .map(({ id }) => id)
+    .sort((one, other) => Number(alive.has(other)) - Number(alive.has(one)))
   let cause: unknown
-  for (const peer of new Set([...issuers.slice(0, ISSUERS_COUNT_MAX), vo.authorityPeer])) {
+  for (const peer of issuers.slice(0, ISSUERS_COUNT_MAX)) {
     try {
       const init = { method: 'POST', body: signed.slice(), signal: AbortSignal.timeout(FORWARD_MS) }
       const body = (await (await network.peerFetch(peer)('http://peer/invites', init)).json()) as
@@ -117,18 +116,15 @@ export async function forwardInvite(
       cause = thrown
     }
   }
-  const first = discovery.get(vo.authorityPeer)?.name ?? vo.authorityPeer
-  throw new RoostError('AUTHORITY_UNREACHABLE', `cannot reach ${first}, which holds the grid's authority`, {
+  throw new RoostError('AUTHORITY_UNREACHABLE', 'this machine cannot issue the ticket, and reaches none that can', {
     cause,
-    hint: view.founding
-      ? "run `roost invite` on a member's own machine"
-      : 'start that machine; if it is lost, run `roost vo recover authority.key` with the backup of its key',
+    hint: "run `roost invite` on a member's own machine",
   })
 }
 
 /** Prefers nodes that need no relay, and then those that have been in the grid longest. */
 async function chooseDeputies(
-  { vo, network, discovery, link }: InvitationDependencies,
+  { vo, network, discovery }: InvitationDependencies,
   count: number,
 ): Promise<TicketContact[]> {
   const { view } = vo.roster
@@ -145,9 +141,8 @@ async function chooseDeputies(
         peer !== network.self && addresses.length > 0 && view.standingOf('node', peer) === 'active',
     )
     .sort((one, other) => isRelayed(one) - isRelayed(other))
-  // Only a connection shows whether a peer keeps a roster.
   const connected = (): TicketContact[] => {
-    const neighbours = new Set(link.neighbours())
+    const neighbours = new Set(network.connected())
     return candidates.filter(({ peer }) => neighbours.has(peer)).slice(0, count)
   }
   if (connected().length < Math.min(count, candidates.length)) {

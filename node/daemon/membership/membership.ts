@@ -23,6 +23,8 @@ import type {
   TicketReport,
   VoSurface,
 } from '../../api/index.ts'
+import type { RosterMigration } from '../../../migrations/roster/index.ts'
+import type { Network } from '../../net/index.ts'
 import type { PluginHost } from '../../host/index.ts'
 import type { DaemonRecovery } from '../../recovery/index.ts'
 import type { Vo } from '../../vo/index.ts'
@@ -38,7 +40,9 @@ export interface MembershipDependencies {
   readonly vo: Vo
   readonly sessions: SessionSurface
   readonly plugins: Pick<PluginHost, 'service'>
-  readonly link: Pick<RosterLink, 'outdated' | 'neighbours' | 'copies'>
+  readonly link: Pick<RosterLink, 'copies'>
+  readonly network: Pick<Network, 'connected'>
+  readonly migration: Pick<RosterMigration, 'foundWith'>
   readonly discovery: Pick<Discovery, 'get' | 'list'>
   readonly recovery: () => Promise<DaemonRecovery>
   /** The name that the daemon's user gets on becoming a member. */
@@ -244,14 +248,12 @@ export class DaemonMembership implements VoSurface {
   }
 
   async recover(text: string): Promise<Member> {
-    const { vo, userName } = this.#parts
+    const { vo, migration, userName } = this.#parts
     const name = vo.member?.name ?? userName
     const key = keyFromPem(text)
-    if (key?.id === vo.authorityId) {
-      this.#requireFirstMachineLost()
-      await vo.adoptAuthority(key, name)
-    } else await vo.admin.recover(text, name)
-    await vo.certificates.renewFromRoster()
+    if (key?.id === vo.authorityId) await migration.foundWith(key, name)
+    else await vo.admin.recover(text, name)
+    await vo.certificates.renew()
     await this.#spread()
     return this.#named(vo.trust.user ?? '')
   }
@@ -279,26 +281,16 @@ export class DaemonMembership implements VoSurface {
 
   /** Waits until a few other nodes have stored the latest change, or have failed to answer. */
   async #spread(): Promise<void> {
-    const { link, discovery } = this.#parts
-    const peers = link
-      .neighbours()
+    const { link, network, discovery } = this.#parts
+    const peers = network
+      .connected()
       .filter((id) => discovery.get(id)?.state === 'alive' && this.#view.standingOf('node', id) === 'active')
     await link.copies.confirm(peers.slice(0, COPIES_COUNT))
   }
 
-  /** Two machines with the authority's key would each start a roster, and split the grid. */
-  #requireFirstMachineLost(): void {
-    const { vo, discovery } = this.#parts
-    const first = discovery.get(vo.authorityPeer)
-    if (!this.#view.founding && first?.state === 'alive')
-      throw new RoostError('CONFLICT', `the grid's first machine, ${first.name}, is still running`, {
-        hint: 'upgrade roost there instead',
-      })
-  }
-
   /** Explains what removing these keys leaves open. */
   #removalWarnings(keys: readonly PeerId[]): string[] {
-    const { vo, link, discovery } = this.#parts
+    const { vo, discovery } = this.#parts
     const view = this.#view
     const names = (ids: readonly PeerId[]): string => ids.map((id) => this.#named(id).name).join(', ')
     const owners = keys.flatMap((key) => [...(view.nodes.get(key)?.owners ?? [])].flatMap((owner) => owner ?? []))
@@ -319,7 +311,6 @@ export class DaemonMembership implements VoSurface {
         others.some(({ state }) => state === 'alive') ? [] : others.slice(0, 1).map(({ id }) => id),
         'no other node is reachable; keep this daemon running until it reaches one, such as',
       ],
-      [link.outdated().filter((id) => !keys.includes(id)), 'an older roost does not enforce this; upgrade it on'],
       [
         owners.filter((owner) => !keys.includes(owner) && view.mayInvite(owner)),
         "the machine holds its owner's key; if it was stolen, also revoke",

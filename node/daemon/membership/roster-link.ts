@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  certifyWire,
   parsePresented,
   RoostError,
   ROSTER_ROUND_MS,
@@ -8,23 +7,19 @@ import {
   RosterGossip,
   rosterWire,
 } from '../../../overlay/index.ts'
-import type { CallEnv, CertifyRequest, Discovery, JoinReply, Log, PeerId, Plain } from '../../../overlay/index.ts'
+import type { CallEnv, Discovery, Log, PeerId, Plain } from '../../../overlay/index.ts'
 import type { Admitted, Network } from '../../net/index.ts'
-import { CatchUp, isNodeRemoved, type Holders, type Vo } from '../../vo/index.ts'
+import { CatchUp, isNodeRemoved, type Vo } from '../../vo/index.ts'
 
-/** How long a join waits for certificates from the first machine before it does without them. */
-const CERTIFY_MS = 5_000
 /** How long connections stay open after a dissolution, so that the statement gets through. */
 const DISSOLVE_MS = 1_000
-/** The most statements sent with a request for certificates. */
-const RECENT_COUNT = 16
 /** How long a node waits for a statement that it is asked about, and how often it looks. */
 const ARRIVAL_MS = 2_000
 const POLL_MS = 50
 /** How long a silent node can delay a command. */
 const ANSWER_MS = 5_000
 
-/** Connects the roster to the network: it gossips, saves and enforces changes, and renews this node's certificates. */
+/** Connects the roster to the network: it gossips, saves and enforces changes. */
 export class RosterLink {
   readonly copies: RosterCopies
   readonly #vo: Vo
@@ -32,13 +27,9 @@ export class RosterLink {
   readonly #log: Log
   readonly #catchUp: CatchUp
   readonly #discovery = Promise.withResolvers<Discovery>()
-  /** The peers that keep a roster, which daemons of the first release do not. */
-  readonly #upgraded = new Set<PeerId>()
-  readonly #certifier: CallEnv<CertifyRequest, JoinReply>
   readonly #timer: NodeJS.Timeout
   readonly #unwatch: () => void
   #successors = (): readonly PeerId[] => []
-  #renewing: Promise<void> | undefined
   #isSaidToHaveLeft = false
 
   constructor({ vo, network, log, hasJustJoined }: { vo: Vo; network: Network; log: Log; hasJustJoined: boolean }) {
@@ -57,28 +48,18 @@ export class RosterLink {
     )
     const gossip = new RosterGossip(
       vo.roster,
-      () => this.neighbours(),
+      () => network.connected(),
       () => this.#successors(),
     )
     const env = network.mount(rosterWire, gossip, ({ peer, reason }) =>
       network.penalize(peer, { protocol: 'roster', reason }),
     )
-    network.onAdmitted((peer) => {
-      // A statement may have arrived since the handshake compared the rosters.
-      if (this.#upgraded.has(peer)) gossip.compareWith(peer, env)
-      this.#enrol()
-    })
-    this.#certifier = network.serve(certifyWire, {
-      answer: (_from, { statements, ...holders }) => {
-        vo.roster.merge(statements)
-        return vo.joins.certify(holders)
-      },
-    })
+    // A statement may have arrived since the handshake compared the rosters.
+    network.onAdmitted((peer) => gossip.compareWith(peer, env))
     this.#unwatch = vo.roster.watch(() => this.#onChange())
     this.#timer = setInterval(() => {
       if (network.connected().length > 0) this.#catchUp.noteOnline()
       this.#save()
-      this.#enrol()
     }, ROSTER_ROUND_MS).unref()
   }
 
@@ -94,19 +75,12 @@ export class RosterLink {
     await this.#vo.rosterFile.close()
   }
 
-  /** The connected peers that keep no roster, and therefore do not enforce revocations. */
-  outdated(): PeerId[] {
-    return this.#network.connected().filter((peer) => !this.#upgraded.has(peer))
-  }
-
   /** Merges a peer's roster, and then checks its credentials against the result. */
   async check(peer: PeerId, presented: unknown, pull: (request: Plain) => Promise<unknown>): Promise<Admitted> {
     const { admission, roster } = this.#vo
     const { roster: digest } = parsePresented(presented)
-    if (digest !== undefined && digest !== roster.summary.digest) await admission.catchUp(peer, pull)
+    if (digest !== roster.summary.digest) await admission.catchUp(peer, pull)
     const admitted = admission.check(peer, presented)
-    if (digest === undefined) this.#upgraded.delete(peer)
-    else this.#upgraded.add(peer)
     const confirm = async (): Promise<void> => {
       await this.#catchUp.confirm(peer)
       admission.check(peer, presented)
@@ -125,59 +99,6 @@ export class RosterLink {
     return this.#isSaidToHaveLeft && this.#network.connected().length === 0
   }
 
-  /** Fetches certificates for a joining node from the first machine, or returns undefined if that fails. */
-  async askAuthority(holders: Holders): Promise<JoinReply | undefined> {
-    const { roster, authorityPeer } = this.#vo
-    const { state } = (await this.#discovery.promise).get(authorityPeer) ?? {}
-    if (!roster.view.trustsAuthority || state === 'dead' || state === 'left') return undefined
-    const statements = roster.entries
-      .filter(({ act }) => act?.type === 'admit' || act?.type === 'ticket')
-      .slice(-RECENT_COUNT)
-      .map(({ statement }) => statement)
-    try {
-      return await this.#certifier.call(authorityPeer, { ...holders, statements }, { timeoutMs: CERTIFY_MS })
-    } catch (error) {
-      this.#log.info({ error }, 'the first machine issued no certificates; the new node signs its own')
-      return undefined
-    }
-  }
-
-  /** Renews the certificates if that is due. Never rejects. */
-  renew(): Promise<void> {
-    return (this.#renewing ??= this.#vo
-      .renew((authority, request) => this.#askToRenew(authority, request))
-      .then((isRenewed) => {
-        if (isRenewed) this.#log.info({ untilMs: this.#vo.expiresAtMs }, 'certificate renewed')
-      })
-      .catch((error: unknown) => this.#log.warn({ error }, 'failed to renew the certificate; will retry'))
-      .finally(() => (this.#renewing = undefined)))
-  }
-
-  /** Asks the first machine. A node that the roster does not list yet then tries its neighbours, which can add it too. */
-  async #askToRenew(authority: PeerId, request: Plain): Promise<unknown> {
-    const { contact, certificates } = this.#vo
-    const discovery = await this.#discovery.promise
-    let failure: unknown = new RoostError('AUTHORITY_UNREACHABLE', 'no address of the first machine is known')
-    for (const peer of new Set([authority, ...(certificates.isUnlisted ? this.neighbours() : [])])) {
-      const addresses = [...(discovery.get(peer)?.addresses ?? []), ...(peer === contact.peer ? contact.addresses : [])]
-      try {
-        if (addresses.length > 0) return (await this.#network.requestJoin(addresses, request)).reply
-      } catch (error) {
-        failure = error
-      }
-    }
-    throw failure
-  }
-
-  /** Returns the connected peers that keep a roster. */
-  neighbours(): PeerId[] {
-    return this.#network.connected().filter((peer) => this.#upgraded.has(peer))
-  }
-
-  #enrol(): void {
-    if (this.#vo.certificates.isUnlisted && this.neighbours().length > 0) void this.renew()
-  }
-
   #save(): void {
     this.#vo.rosterFile
       .save()
@@ -186,7 +107,6 @@ export class RosterLink {
 
   #onChange(): void {
     this.#save()
-    this.#enrol()
     // Defer the disconnection, because gossip may be handling a message from one of those peers.
     setTimeout(() => this.#disconnectRemoved(), this.#vo.roster.view.isDissolved ? DISSOLVE_MS : 0).unref()
   }

@@ -39,7 +39,7 @@ export async function startAdministration(earlier: Hosting, cleanups: AsyncDispo
     intake,
     log,
   })
-  const sessions = new DaemonSessions({ vo, link, network, discovery, enrolment, guests })
+  const sessions = new DaemonSessions({ vo, network, discovery, enrolment, guests })
   const reconnection = new Reconnection({ options, network, discovery, vo, addressBook, log })
   cleanups.defer(await reconnection.start())
   const membership: DaemonMembership = new DaemonMembership({
@@ -47,6 +47,8 @@ export async function startAdministration(earlier: Hosting, cleanups: AsyncDispo
     plugins,
     vo,
     link,
+    network,
+    migration: earlier.migration,
     discovery,
     recovery: () => recovery(),
     userName: options.userName,

@@ -79,9 +79,11 @@ export async function connect(
     peerName: (peer) => observers.discovery?.get(peer)?.name ?? peer,
     onRefused: (action, peer, error) => observers.audit?.refused(action, peer, error),
   })
-  const { vo, network, link } = joined
+  const { vo, network, link, migration, contacts } = joined
   cleanups.defer(() => link.stop())
   cleanups.defer(() => network.stop())
+  cleanups.defer(() => migration.stop())
+  await migration.enrol(network, contacts, own.connect ?? [])
   if (given.ephemeral) requireLendingOnly(vo)
   await switchGridState(data, vo.fingerprint)
   const managed = await findManagedFile(own.dataDir, dependencies.builtInPlugins)

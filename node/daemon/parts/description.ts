@@ -23,10 +23,7 @@ export interface Described extends Connected {
 export async function describeNode(earlier: Connected, cleanups: AsyncDisposableStack): Promise<Described> {
   const { options, dependencies, log, data, runtime, vo, network } = earlier
   const stateStore = new NodeStateStore(data, log)
-  const policy = new GridPolicy(
-    { vo, network, keep: (signedPolicy) => stateStore.savePolicy(signedPolicy), log },
-    await stateStore.charter(),
-  )
+  const policy = new GridPolicy({ vo, network, log })
   const maintenance = new MaintenancePlan(stateStore, runtime)
   await maintenance.load()
   const lending = await MachineLending.open(

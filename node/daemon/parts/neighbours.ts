@@ -64,7 +64,7 @@ export async function findNeighbours(earlier: Described, cleanups: AsyncDisposab
     sensors,
     discovery,
   })
-  cleanups.defer(startPeriodicTasks({ discovery, network, link, self, availability, remembered, log }))
+  cleanups.defer(startPeriodicTasks({ discovery, network, vo, self, availability, remembered, log }))
 
   return { ...earlier, ...started, grid, absent, otherVersions, audit, sensors, reloader, announce }
 }

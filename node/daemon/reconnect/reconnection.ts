@@ -141,7 +141,7 @@ export class Reconnection {
     return network.connected().every((peer) => vo.roster.view.nodes.get(peer)?.isClient)
   }
 
-  /** Returns the other nodes that still belong to the grid. A grid of the first release has only the address book. */
+  /** Returns the other nodes that still belong to the grid, or may still be enrolled. */
   others(): PeerId[] {
     const { network, addressBook } = this.#parts
     const { view } = this.#parts.vo.roster

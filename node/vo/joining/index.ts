@@ -1,4 +1,5 @@
-export { JoinService, type Holders } from './join-service.ts'
+export { AttemptLimit } from './attempt-limit.ts'
+export { admissionOf, firstPageOf, JoinService } from './join-service.ts'
 export { isGridAddress, isLoginRequest, loginRequestFor, LoginService, memberInReply } from './login-service.ts'
 export { loginTicketSigner, PendingLogin, withNodeProof, type CredentialSigner } from './pending-login.ts'
-export { requestAdmission, ticketKeysOf } from './redemption.ts'
+export { applicationOf, requestAdmission, ticketKeysOf } from './redemption.ts'

@@ -1,18 +1,10 @@
-import {
-  isProvenLogin,
-  loginClaimShape,
-  RoostError,
-  rosterPage,
-  sessionState,
-  shape,
-  ticketPeer,
-} from '../../../overlay/index.ts'
-import type { Crypto, JoinReply, KeyHolder, LoginClaim, PeerId, Plain, Ticket } from '../../../overlay/index.ts'
+import { isProvenLogin, loginClaimShape, RoostError, sessionState, shape, ticketPeer } from '../../../overlay/index.ts'
+import type { Crypto, KeyHolder, LoginClaim, PeerId, Plain, Ticket } from '../../../overlay/index.ts'
 import type { Member } from '../../../overlay/contract/index.ts'
 import { withSshKeys, type Key } from '../../keys/index.ts'
 import { AttemptLimit } from './attempt-limit.ts'
 import type { AuthorityCertificate } from '../check.ts'
-import { FIRST_PAGE_BYTES } from './join-service.ts'
+import { firstPageOf } from './join-service.ts'
 import { loginTicketSigner, withNodeProof, type PendingLogin } from './pending-login.ts'
 import type { RosterFile } from '../roster-file.ts'
 import { requireNotRemoved, requireNotRevoked } from '../standing.ts'
@@ -26,13 +18,11 @@ export interface LoginServiceDependencies {
   readonly crypto: Crypto
   readonly authority: AuthorityCertificate
   readonly rosterFile: RosterFile
-  /** Fetches a node's certificate from the first machine. Resolves to undefined if that is unavailable. */
-  readonly certify: (node: PeerId) => Promise<JoinReply | undefined>
   readonly wallMs: () => number
   readonly nowMs: () => number
 }
 
-/** Witnesses logins. Like joins, they arrive over `/roost/join/2`, which is open to any peer. */
+/** Witnesses logins. Like joins, they arrive over the join protocol, which is open to any peer. */
 export class LoginService {
   readonly #parts: LoginServiceDependencies
   readonly #limit = new AttemptLimit()
@@ -43,7 +33,7 @@ export class LoginService {
 
   /** Handles the request of the node at which a user logs in. The same key may repeat it, in case the reply was lost. */
   async answer(peer: PeerId, value: unknown): Promise<Plain> {
-    const { self, crypto, authority, rosterFile, certify, wallMs, nowMs } = this.#parts
+    const { self, crypto, authority, rosterFile, wallMs, nowMs } = this.#parts
     const { roster } = rosterFile
     const { view } = roster
     this.#limit.take(peer, nowMs())
@@ -66,9 +56,9 @@ export class LoginService {
     }
     await rosterFile.save()
     return {
-      ...(isListed ? undefined : await certify(peer)),
       authority: authority.certificate,
-      roster: rosterPage(roster, peer, { buckets: [], from: 0 }, FIRST_PAGE_BYTES),
+      roster: firstPageOf(roster, peer),
+      labels: [],
       isMember: false,
       login: { id: member, name: view.members.get(member)?.name },
     }

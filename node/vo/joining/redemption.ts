@@ -1,5 +1,7 @@
 import {
   asRoostError,
+  possession,
+  POSSESSION_CONTEXT,
   RoostError,
   signConsent,
   TICKET_CLAIM_CONTEXT,
@@ -12,6 +14,7 @@ import type {
   ActOf,
   RosterView,
   ErrorCode,
+  JoinApplication,
   JoinRequest,
   PeerId,
   Plain,
@@ -19,7 +22,6 @@ import type {
   TicketContact,
 } from '../../../overlay/index.ts'
 import { createCrypto, deriveKey, sha256, type Key, type User } from '../../keys/index.ts'
-import { provenUser } from '../own-certificates.ts'
 
 /** The errors that are about one node rather than the ticket, so that the next node may do better. */
 const NODE_FAILURES: ReadonlySet<ErrorCode> = new Set([
@@ -82,11 +84,11 @@ export async function requestAdmission(
   const issuer = addresses.length > 0 ? [{ peer: ticketPeer(ticket), addresses }] : []
   const failures: RoostError[] = []
   for (const contact of [...issuer, ...deputies]) {
-    // The issuer may be a daemon of the first release, which understands only the secret itself.
+    // The issuer gets the secret itself, because a ticket that release 0.1 stored has no key for claims.
     const request =
       applicant.isGuest || deputies.includes(contact)
         ? claimOf(ticket, applicant, contact.peer)
-        : { type: 'redeem', secret, ...applicationOf(ticket, applicant) }
+        : { type: 'redeem', secret, ...applicationOf(applicant, ticket) }
     try {
       return { contact, reply: await send(contact.addresses, request) }
     } catch (thrown) {
@@ -106,19 +108,21 @@ export async function requestAdmission(
 /** Builds a request that proves possession of a ticket to one node without revealing the secret. */
 export function claimOf(ticket: Ticket, applicant: Applicant, redeemer: PeerId): JoinRequest {
   const claim = createCrypto(claimKeyOf(ticket.secret)).sign(TICKET_CLAIM_CONTEXT, ticketClaim(redeemer, applicant))
-  return { type: 'claim', ticket: sha256(ticket.secret), claim, ...applicationOf(ticket, applicant) }
+  return { type: 'claim', ticket: sha256(ticket.secret), claim, ...applicationOf(applicant, ticket) }
 }
 
-function applicationOf(
-  { fingerprint, secret }: Ticket,
+/** Builds the node's consent and the user's proof of possession, which are bound to a grid and to the ticket, if any. */
+export function applicationOf(
   { node, nodeKey, nodeName, user, userName: name }: Applicant,
-): Omit<Extract<JoinRequest, { type: 'redeem' }>, 'type' | 'secret'> {
-  const terms = { fingerprint, nodeName, user: user?.id, ticket: toBase64url(sha256(secret)) }
+  { fingerprint, secret }: { readonly fingerprint: string; readonly secret?: Uint8Array },
+): JoinApplication {
+  const ticket = secret && sha256(secret)
+  const terms = { fingerprint, nodeName, user: user?.id, ticket: ticket && toBase64url(ticket) }
+  const stated = possession({ fingerprint, node, name, ...(ticket && { ticket }) })
   return {
     fingerprint,
-    hasRoster: true,
     ...(nodeKey && { consent: signConsent(terms, createCrypto(nodeKey)) }),
     ...(nodeName && { nodeName }),
-    ...(user && { user: provenUser(user, { fingerprint, node, name, ticket: sha256(secret) }) }),
+    ...(user && { user: { id: user.id, name, proof: user.crypto.sign(POSSESSION_CONTEXT, stated) } }),
   }
 }

@@ -249,12 +249,11 @@ describe('the peer port', () => {
 
   test("does not admit a member's certificate in place of a node's", async () => {
     const caller = callers['wrong-role']
-    await expect(caller.ask('/roost/admission/2', { certificates: [caller.certificates.member] })).rejects.toThrow(
-      'expected a node certificate',
-    )
+    const credentials = { ...(caller.credentials as object), certificates: [caller.certificates.member] }
+    await expect(caller.ask('/roost/admission/2', credentials)).rejects.toThrow('expected a node certificate')
   })
 
-  // A listed node may renew an expired certificate, and a revoked one may fetch the proof of its revocation.
+  // A listed node may repeat its enrolment with an expired certificate, and a revoked one may fetch the proof of its revocation.
   test.each([
     ['member', 'ok', true],
     ['wrong-role', 'ok', true],
@@ -262,16 +261,15 @@ describe('the peer port', () => {
     ['revoked', 'CREDENTIAL_REVOKED', true],
     ['wrong-grid', 'CREDENTIAL_INVALID', true],
     ['outsider', 'CREDENTIAL_INVALID', false],
-  ] as const)('checks the %s node in the protocols that are open to anyone', async (who, renewal, isListed) => {
+  ] as const)('checks the %s node in the protocols that are open to anyone', async (who, enrolment, isListed) => {
     const open = Object.keys(PROTOCOL_ACCESS).filter(
       (protocol) => protocol.startsWith('/roost/') && !gated.includes(protocol),
     )
     expect(open).toEqual(['/roost/admission/2', '/roost/join/2', '/roost/roster-pull/1'])
     const caller = callers[who]
-    const certificate = caller.certificates.node
-    const request = { type: 'renew', fingerprint: target.grid.fingerprint, hasRoster: true, certificate }
-    expect(await outcomeOf(caller.ask('/roost/join/2', request))).toBe(renewal)
-    const page: any = await caller.ask('/roost/roster-pull/1', { buckets: [], from: 0, certificates: [certificate] })
+    const request = { type: 'enrol', fingerprint: target.grid.fingerprint, nodeCertificate: caller.certificates.node }
+    expect(await outcomeOf(caller.ask('/roost/join/2', request))).toBe(enrolment)
+    const page: any = await caller.ask('/roost/roster-pull/1', { buckets: [], from: 0 })
     expect(page.statements.length > 0).toBe(isListed)
     await caller.disconnect()
   })

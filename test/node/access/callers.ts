@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { request } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { privateKeyFromRaw } from '@libp2p/crypto/keys'
 import type { Identify } from '@libp2p/identify'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -9,12 +8,13 @@ import { encode } from '../../../node/codec/index.ts'
 import { createCrypto, createRuntime, generateKey, rawPrivateKey, type Key } from '../../../node/keys/index.ts'
 import { Exchange } from '../../../node/net/framing/exchange.ts'
 import { createNetwork, type Network } from '../../../node/net/index.ts'
-import { createAuthority, selfSign } from '../../../node/vo/authority.ts'
+import { selfSign } from '../../../node/vo/authority.ts'
 import { requestAdmission } from '../../../node/vo/joining/redemption.ts'
 import { CERTIFICATE_MS, parseTicket, signStatement, type Plain } from '../../../overlay/index.ts'
+import { credentialsOf, makeApplicant, trustingAdmission } from '../../support/insider.ts'
 import { until } from '../../support/machine.ts'
 import type { Place } from '../../support/raw-http.ts'
-import { makeOutsider } from '../net/outsider.ts'
+import { issuedBy } from '../vo/odd-certificates.ts'
 import type { Sample } from './sample-request.ts'
 
 /** The `/status` of the daemon under test. */
@@ -32,6 +32,8 @@ export class TestCaller {
   readonly node = generateKey()
   readonly user: Key
   certificates: Record<'node' | 'member', Uint8Array> = { node: new Uint8Array(), member: new Uint8Array() }
+  /** What this node presents, which includes its node certificate. */
+  credentials: Plain = null
   readonly #target: Target
   #libp2p: Libp2p | undefined
   #network: Network | undefined
@@ -41,16 +43,14 @@ export class TestCaller {
     this.user = user
   }
 
-  /** Creates certificates: its own, its own that have expired, or those of another grid with the same name. */
+  /** Creates certificates: its own, its own that have expired, or those of another grid's authority. */
   async certify(how: 'current' | 'expired' | 'wrong-grid' = 'current'): Promise<this> {
     const wallMs = Date.now() - (how === 'expired' ? 2 * CERTIFICATE_MS : 0)
-    const other =
-      how === 'wrong-grid' && (await createAuthority(generateKey(), { name: this.#target.grid.name, wallMs }))
+    const other = how === 'wrong-grid' && generateKey()
     const issue = (role: 'node' | 'member', key: Key): Promise<Uint8Array> =>
-      other
-        ? other.issue({ role, publicKey: key.publicKey }, { wallMs })
-        : selfSign(key, { role, name: key.id, wallMs })
+      other ? issuedBy(other, key, { role, name: key.id, wallMs }) : selfSign(key, { role, name: key.id, wallMs })
     this.certificates = { node: await issue('node', this.node), member: await issue('member', this.user) }
+    this.credentials = credentialsOf(this.node, this.certificates.node)
     return this
   }
 
@@ -77,7 +77,7 @@ export class TestCaller {
   /** Connects and asks for admission. Unlike a daemon, it keeps the connection after a refusal. */
   async connect(): Promise<{ connection: Connection; outcome: string }> {
     const connection = await this.#dial()
-    const exchange = await openExchange(connection, '/roost/admission/2', { certificates: [this.certificates.node] })
+    const exchange = await openExchange(connection, '/roost/admission/2', this.credentials)
     const outcome = await outcomeOf(exchange.read().then(() => exchange.write(null)))
     exchange.close()
     return { connection, outcome }
@@ -110,10 +110,7 @@ export class TestCaller {
       { privateKey: rawPrivateKey(this.node), listen: [] },
       {
         runtime: createRuntime(this.node),
-        admission: {
-          present: () => ({ certificates: [this.certificates.node] }),
-          check: () => ({ untilMs: Infinity }),
-        },
+        admission: trustingAdmission(this.credentials),
         vo: () => grid.fingerprint,
         log: { debug: nothing, info: nothing, warn: nothing, error: nothing },
       },
@@ -137,7 +134,7 @@ export class TestCaller {
   }
 
   async #dial(): Promise<Connection> {
-    this.#libp2p ??= await makeOutsider(privateKeyFromRaw(rawPrivateKey(this.node)))
+    this.#libp2p ??= await makeApplicant(this.node)
     return this.#libp2p.dial(multiaddr(this.#target.addresses[0]), { force: true })
   }
 }

@@ -17,7 +17,7 @@ function createGrid(limits = {}) {
     limits: { bytesMax: 1e6, logBytesMax: 1e6, invalidBytesMax: 1e6, ...limits },
   })
   roster.append({ type: 'found', member: user, name: 'alice', node: user, recovery: drawPeerId(rng) }, as(authority), 1)
-  const vo = { roster, trust: { user } as never, isAuthority: false, gridExpiresAtMs: 3_650 * DAY_MS }
+  const vo = { roster, trust: { user } as never, gridExpiresAtMs: 3_650 * DAY_MS }
   const warnings = (groupsCount = 0, day = 0): string[] =>
     checkLimits(vo, { groupsCount, wallMs: day * DAY_MS }).map(({ name }) => name)
   return { roster, warnings }

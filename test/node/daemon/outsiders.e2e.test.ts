@@ -1,20 +1,20 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { privateKeyFromRaw } from '@libp2p/crypto/keys'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import { encode } from '../../../node/codec/index.ts'
-import { generateKey, loadKey, rawPrivateKey } from '../../../node/keys/index.ts'
-import { Authority, createAuthority } from '../../../node/vo/authority.ts'
-import { readAuthority } from '../../../node/vo/check.ts'
+import { generateKey, loadKey, type Key } from '../../../node/keys/index.ts'
+import { selfSign } from '../../../node/vo/index.ts'
 import { UNADMITTED_MS } from '../../../node/net/admission/gate.ts'
 import { Exchange } from '../../../node/net/framing/exchange.ts'
 import { CERTIFICATE_MS } from '../../../overlay/index.ts'
 import { DaemonClient } from '../../support/daemon.ts'
+import { admitKey, credentialsOf, makeApplicant } from '../../support/insider.ts'
 import { Machine, until } from '../../support/machine.ts'
-import { streamOutcome, frame, makeOutsider } from '../net/outsider.ts'
+import { streamOutcome, frame } from '../net/outsider.ts'
+import { issuedBy } from '../vo/odd-certificates.ts'
 
 /** Checks that a real daemon lets non-members join and do nothing else. */
 
@@ -40,8 +40,8 @@ afterEach(async () => {
 })
 afterAll(() => Promise.all([machine.end(), other.end()]))
 
-async function dial(key?: Uint8Array): Promise<{ outsider: Libp2p; connection: Connection }> {
-  const outsider = await makeOutsider(key && privateKeyFromRaw(key))
+async function dial(key: Key = generateKey()): Promise<{ outsider: Libp2p; connection: Connection }> {
+  const outsider = await makeApplicant(key)
   outsiders.push(outsider)
   return { outsider, connection: await outsider.dial(multiaddr(address)) }
 }
@@ -62,13 +62,13 @@ async function protocolsOf(outsider: Libp2p): Promise<string[]> {
 }
 
 /** Presents these credentials with this key and returns the daemon's response. */
-async function refusalOf(certificate: Uint8Array, key?: Uint8Array): Promise<unknown> {
+async function refusalOf(certificate: Uint8Array, key: Key = generateKey()): Promise<unknown> {
   const { connection } = await dial(key)
   const exchange = new Exchange(await connection.newStream('/roost/admission/2'), {
     messageBytesMax: 32_768,
     timeoutMs: 10_000,
   })
-  exchange.write({ certificates: [certificate] })
+  exchange.write(credentialsOf(key, certificate))
   return await exchange.read().then(
     () => 'admitted',
     (error: { code: string }) => error.code,
@@ -93,7 +93,7 @@ describe('a non-member', () => {
       messageBytesMax: 65_536,
       timeoutMs: 10_000,
     })
-    exchange.write({ buckets: [], from: 0, certificates: [readFileSync(join(machine.dataDir, 'vo', 'node.crt'))] })
+    exchange.write({ buckets: [], from: 0 })
     expect(await exchange.read()).toEqual({ statements: [] })
     exchange.close()
   })
@@ -185,7 +185,7 @@ describe('a non-member', () => {
       [],
       'x',
       { type: 'redeem' },
-      { type: 'renew', fingerprint: 'x' },
+      { type: 'enrol', fingerprint: 'x' },
       { type: 'other' },
     ]) {
       const { connection } = await dial()
@@ -209,34 +209,30 @@ describe('a certificate', () => {
 
   test('from another grid is CREDENTIAL_INVALID even with the matching key', async () => {
     const key = loadKey(join(other.dataDir, 'node.key'))!
-    expect(await refusalOf(own(other), rawPrivateKey(key))).toBe('CREDENTIAL_INVALID')
+    expect(await refusalOf(own(other), key)).toBe('CREDENTIAL_INVALID')
   })
 
   test('of the authority itself, or of a member, is CREDENTIAL_INVALID', async () => {
     expect(await refusalOf(own(machine, 'authority.crt'))).toBe('CREDENTIAL_INVALID')
     const authorityKey = loadKey(join(machine.dataDir, 'vo', 'authority.key'))!
-    expect(await refusalOf(own(machine, 'authority.crt'), rawPrivateKey(authorityKey))).toBe('CREDENTIAL_INVALID')
+    expect(await refusalOf(own(machine, 'authority.crt'), authorityKey)).toBe('CREDENTIAL_INVALID')
   })
 
   test('is CREDENTIAL_EXPIRED after its validity, CREDENTIAL_INVALID before it, and admitted during it', async () => {
-    const authorityKey = loadKey(join(machine.dataDir, 'vo', 'authority.key'))!
-    const authority = new Authority(authorityKey, readAuthority(own(machine, 'authority.crt'), Date.now()))
-    const key = generateKey()
-    const at = (wallMs: number): Promise<Uint8Array> =>
-      authority.issue({ role: 'node', publicKey: key.publicKey }, { wallMs })
+    const { key } = await admitKey(machine)
+    const at = (wallMs: number): Promise<Uint8Array> => selfSign(key, { role: 'node', name: key.id, wallMs })
     const dayMs = 86_400_000
-    const raw = rawPrivateKey(key)
-    expect(await refusalOf(await at(Date.now() - CERTIFICATE_MS - dayMs), raw)).toBe('CREDENTIAL_EXPIRED')
-    expect(await refusalOf(await at(Date.now() + dayMs), raw)).toBe('CREDENTIAL_INVALID')
-    expect(await refusalOf(await at(Date.now()), raw)).toBe('admitted')
+    expect(await refusalOf(await at(Date.now() - CERTIFICATE_MS - dayMs), key)).toBe('CREDENTIAL_EXPIRED')
+    expect(await refusalOf(await at(Date.now() + dayMs), key)).toBe('CREDENTIAL_INVALID')
+    expect(await refusalOf(await at(Date.now()), key)).toBe('admitted')
   })
 
-  test('from another authority with the same name is CREDENTIAL_INVALID', async () => {
-    const { grid } = await daemon.status()
-    const authority = await createAuthority(generateKey(), { name: grid.name, wallMs: Date.now() })
-    const key = generateKey()
-    const forged = await authority.issue({ role: 'node', publicKey: key.publicKey }, { wallMs: Date.now() })
-    expect(await refusalOf(forged, rawPrivateKey(key))).toBe('CREDENTIAL_INVALID')
+  test('from any authority is CREDENTIAL_INVALID if the roster does not list its key', async () => {
+    for (const authority of [generateKey(), loadKey(join(machine.dataDir, 'vo', 'authority.key'))!]) {
+      const key = generateKey()
+      const certificate = await issuedBy(authority, key, { role: 'node', name: key.id, wallMs: Date.now() })
+      expect(await refusalOf(certificate, key)).toBe('CREDENTIAL_INVALID')
+    }
   })
 
   test('that cannot be parsed is rejected', async () => {

@@ -1,15 +1,14 @@
 import { createHash } from 'node:crypto'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createNetwork, type Network } from '../../../node/net/index.ts'
-import { createRuntime, generateKey, loadKey, rawPrivateKey } from '../../../node/keys/index.ts'
+import { createRuntime, generateKey, rawPrivateKey } from '../../../node/keys/index.ts'
 import { jobIdOf, jobWire, type JobReply, type JobRequest } from '../../../aem/protocol/index.ts'
-import { Authority } from '../../../node/vo/authority.ts'
-import { CertificateChecker, readAuthority } from '../../../node/vo/check.ts'
 import type { SignedStatement } from '../../../overlay/contract/index.ts'
 import type { CallEnv, Plain } from '../../../overlay/index.ts'
 import { DaemonClient } from '../../support/daemon.ts'
+import { admitKey, credentialsOf, trustingAdmission } from '../../support/insider.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { encoded, signedBy, submissionForm } from '../../support/statements.ts'
 import { serveFile } from '../../support/web-server.ts'
@@ -247,24 +246,11 @@ describe('a malicious member node', () => {
   let victim: string
 
   beforeAll(async () => {
-    const vo = (name: string): string => join(first.dataDir, 'vo', name)
-    const certificate = readAuthority(Uint8Array.from(readFileSync(vo('authority.crt'))), Date.now())
-    const authority = new Authority(loadKey(vo('authority.key'))!, certificate)
-    const key = generateKey()
-    const own = await authority.issue({ role: 'node', publicKey: key.publicKey }, { wallMs: Date.now() })
-    const checker = new CertificateChecker(certificate)
+    const { key, certificate } = await admitKey(first)
     network = await createNetwork(
       { privateKey: rawPrivateKey(key), listen: ['/ip4/127.0.0.1/tcp/0'] },
       {
-        admission: {
-          present: () => ({ certificates: [own] }),
-          check: (peer, presented) =>
-            checker.check((presented as { certificates: Uint8Array[] }).certificates[0]!, {
-              role: 'node',
-              id: peer,
-              wallMs: Date.now(),
-            }),
-        },
+        admission: trustingAdmission(credentialsOf(key, certificate)),
         runtime: createRuntime(key),
         vo: () => fingerprint,
         log: new MemoryLog(),

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
-import { legacyTextOf } from '../../../node/policy/legacy-text.ts'
 import { policyRequest, type FileAction, type PolicyResource } from '../../../xfs/protocol/catalog/vo-policy.ts'
 import { ADA, BOB, EVE, idOf, jobRequest, policyFixture } from './fixture.ts'
 
@@ -61,20 +60,19 @@ test.each([
   )
 })
 
-describe('compatibility with the first release', () => {
+describe('a policy that release 0.1 stored', () => {
   test.each([
     'forbid (principal, action, resource);',
     'forbid (principal, action, resource) when { resource.copies < 4 };',
     `forbid (principal == Member::"${BOB}", action, resource) unless { action == Action::"fs.read" };`,
   ])('%s covers only files, stored or set again', async (text) => {
-    const { grid, people } = policyFixture(text)
+    const { grid } = policyFixture(text)
     const decisions = () => [grid.denial(policyRequest(BOB, 'fs.write', HOME)), grid.denial(jobRequest(BOB))]
     expect(decisions()).toEqual([expect.any(String), undefined])
     expect(await grid.set(text, { force: true })).toEqual([
       expect.stringContaining('line 1: this rule covers only files'),
     ])
     expect(decisions()).toEqual([expect.any(String), undefined])
-    expect(legacyTextOf(grid.rules.ruleSet, people)).toBe(text)
   })
 
   test('a name in a stored policy still matches no one', () => {
@@ -82,8 +80,8 @@ describe('compatibility with the first release', () => {
     expect(grid.denial(policyRequest(BOB, 'fs.read', HOME))).toBeUndefined()
   })
 
-  test('the translation for released daemons decides file requests alike, without roles and groups', async () => {
-    const { grid, people } = policyFixture()
+  test('is replaced by one whose rules about files use roles and groups', async () => {
+    const { grid } = policyFixture('forbid (principal, action, resource);')
     await grid.set(`
       forbid (principal, action == Action::"job.submit", resource) when { resource.cores > 1 };
       forbid (principal is Member in Group::"students", action == Action::"fs.make", resource);
@@ -91,8 +89,6 @@ describe('compatibility with the first release', () => {
       forbid (principal in Role::"member", action == Action::"fs.remove", resource) when { resource.owner is Member in Role::"admin" };
       forbid (principal, action == Action::"fs.configure", resource) when { principal in (if resource.encrypted then Group::"ml" else Group::"students") };
       forbid (principal == Member::"eve", action == Action::"fs.read", resource);`)
-    const text = legacyTextOf(grid.rules.ruleSet, people)
-    expect(text).not.toMatch(/Group|Role|job|"eve"/)
     const denied = (policy: typeof grid): string[] =>
       [ADA, BOB, EVE, idOf('new')].map((member) =>
         (['make', 'write', 'remove', 'configure', 'read'] as const)
@@ -100,7 +96,6 @@ describe('compatibility with the first release', () => {
           .join(),
       )
     expect(denied(grid)).toEqual(['', 'make,write,remove,configure', 'remove,read', 'write,remove'])
-    expect(denied(policyFixture(text).grid)).toEqual(denied(grid))
   })
 })
 

@@ -13,7 +13,7 @@ export function jobRequest(owner: string, fields: object = {}, node = {}): Polic
   return requestOf(subjectOf({ owner, description: readDescription({ run: 'true', ...fields }) }), node)
 }
 
-/** Returns a `GridPolicy` over an in-memory roster. `stored` is a policy that the first release left. */
+/** Returns a `GridPolicy` over an in-memory roster. `stored` is a policy that release 0.1 left. */
 export function policyFixture(stored?: string) {
   const people: MemberProfile[] = [
     { id: ADA, name: 'ada', role: 'admin', groups: [] },
@@ -35,14 +35,11 @@ export function policyFixture(stored?: string) {
     for (const listener of listeners) listener()
   }
   const ignore = (): void => {}
-  const grid = new GridPolicy(
-    {
-      vo: { joins: {}, members, roster, admin: { setPolicy }, requireAccess: ignore },
-      network: { mount: ignore, onAdmitted: ignore, runtime: { wallMs: 0 } },
-      log: { info: ignore },
-    } as never,
-    undefined,
-  )
+  const grid = new GridPolicy({
+    vo: { joins: {}, members, roster, admin: { setPolicy }, requireAccess: ignore },
+    network: { runtime: { wallMs: 0 } },
+    log: { info: ignore },
+  } as never)
   grid.declare(FILES_POLICY_SCHEMA)
   return { grid, people, members, trust: { user: ADA }, roster: roster as never }
 }

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { loadMemberCertificate } from '../../../node/keys/index.ts'
 import { createVo, loadVo } from '../../../node/vo/index.ts'
 import { CERTIFICATE_BYTES_MAX, CLOCK_TOLERANCE_MS, RoostError } from '../../../overlay/index.ts'
-import { DAY_MS, grid, machine, overTheWire, requestTo } from './grid.ts'
+import { DAY_MS, grid, machine, overTheWire } from './grid.ts'
 import type { TestGrid } from './grid.ts'
 import { certificateOf, goodParts, someKey } from './odd-certificates.ts'
 import type { Parts } from './odd-certificates.ts'
@@ -11,7 +11,7 @@ import type { Parts } from './odd-certificates.ts'
 const coded = (code: string): unknown => expect.objectContaining({ code })
 
 async function presenting(at: TestGrid, change: Partial<Parts> = {}): Promise<() => { untilMs: number }> {
-  const holder = await machine(at.clock)
+  const { at: holder } = await at.joined()
   const certificate = await certificateOf({ ...goodParts(at.first, holder, at.clock.wallMs), ...change })
   return () => at.vo.admission.check(holder.nodeKey.id, { certificates: [certificate] })
 }
@@ -65,6 +65,13 @@ describe('a peer is rejected', () => {
     )
   })
 
+  test('with a certificate from the authority, unless the roster lists it', async () => {
+    const { clock, first, vo } = await grid()
+    const unlisted = await machine(clock)
+    const certificates = [await certificateOf(goodParts(first, unlisted, clock.wallMs))]
+    expect(() => vo.admission.check(unlisted.nodeKey.id, { certificates })).toThrow("is not in the grid's roster")
+  })
+
   test('with a self-made authority', async () => {
     const { clock, vo } = await grid('twin')
     const outsider = await machine(clock)
@@ -99,7 +106,7 @@ describe('a peer is rejected', () => {
 
   test('with a certificate that names it twice, or in two roles', async () => {
     const at = await grid()
-    const holder = await machine(at.clock)
+    const { at: holder } = await at.joined()
     const good = goodParts(at.first, holder, at.clock.wallMs)
     const uri = good.uris[0]!
     for (const uris of [[uri, uri], [uri, uri.replace('node', 'member')], [`${uri}, URI:${uri}`], [`${uri} `]]) {
@@ -157,21 +164,16 @@ describe('a peer is rejected', () => {
 })
 
 describe('renewing', () => {
-  const unexpectedRequest = async (): Promise<never> => {
-    throw new Error('nobody needs to be asked')
-  }
-
   test('is due after two thirds of the lifetime, and extends the node and user certificates', async () => {
     const { clock, vo, joined } = await grid()
     const { at, vo: ours } = await joined('Bea')
     const { expiresAtMs } = ours
     clock.wallMs += 19 * DAY_MS
-    expect(await ours.renew(unexpectedRequest)).toBe(false)
+    expect(await ours.certificates.renew()).toBe(false)
     clock.wallMs += 2 * DAY_MS
-    await vo.renew(unexpectedRequest)
-    expect(await ours.renew(requestTo(vo, at))).toBe(true)
+    expect(await ours.certificates.renew()).toBe(true)
     expect(ours.expiresAtMs).toBe(expiresAtMs + 21 * DAY_MS)
-    expect(await ours.renew(unexpectedRequest)).toBe(false)
+    expect(await ours.certificates.renew()).toBe(false)
     clock.wallMs += 20 * DAY_MS - 1000
     const again = (await loadVo(await at.restarted()))!
     expect(again.member).toEqual({ id: at.user.id, name: 'Bea' })
@@ -179,36 +181,10 @@ describe('renewing', () => {
     vo.admission.check(at.nodeKey.id, overTheWire(again.admission.present()))
   })
 
-  test('works with an expired certificate only if the roster lists the node', async () => {
-    const { clock, first, vo, joined } = await grid()
-    const { at, vo: ours } = await joined()
-    const unlisted = await machine(clock)
-    const certificate = await certificateOf({
-      ...goodParts(first, unlisted, clock.wallMs),
-      untilMs: clock.wallMs + DAY_MS,
-    })
-    clock.wallMs += 30 * DAY_MS + CLOCK_TOLERANCE_MS + 1
-    expect(await ours.renew(requestTo(vo, at))).toBe(true)
-    const request = { type: 'renew', fingerprint: vo.fingerprint, certificate }
-    await expect(vo.admission.join(unlisted.nodeKey.id, request)).rejects.toThrow(coded('CREDENTIAL_EXPIRED'))
-  })
-
-  test("works only for the certificate's subject", async () => {
-    const { clock, vo, joined } = await grid()
-    const [bea, carl] = [await joined(), await joined()]
-    clock.wallMs += 25 * DAY_MS
-    const request = { type: 'renew', fingerprint: vo.fingerprint, certificate: bea.vo.certificates.nodeCertificate }
-    await expect(vo.admission.join(carl.at.nodeKey.id, request)).rejects.toThrow(coded('CREDENTIAL_INVALID'))
-    await expect((await grid()).vo.admission.join(bea.at.nodeKey.id, request)).rejects.toThrow(
-      coded('CREDENTIAL_INVALID'),
-    )
-    expect(await vo.admission.join(bea.at.nodeKey.id, request)).toHaveProperty('node')
-  })
-
-  test('is local on the authority node, even for certificates that expired while it was down', async () => {
+  test('works on the first machine too, even for certificates that expired while it was down', async () => {
     const { clock, first, vo } = await grid()
     clock.wallMs += 21 * DAY_MS
-    expect(await vo.renew(unexpectedRequest)).toBe(true)
+    expect(await vo.certificates.renew()).toBe(true)
     clock.wallMs += 100 * DAY_MS
     const again = (await loadVo(await first.restarted()))!
     expect(again.expiresAtMs).toBeGreaterThan(clock.wallMs)

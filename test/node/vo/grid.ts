@@ -18,7 +18,7 @@ export class Clock {
 }
 
 /** One machine: its data directory, node key, user and clock. */
-export interface TestMachine extends Required<Omit<VoDependencies, 'askAuthority' | 'nodeName'>> {
+export interface TestMachine extends Required<Omit<VoDependencies, 'nodeName'>> {
   readonly user: User
   readonly nodeKey: Key
   /** Closes and reopens the data directory, as a restart does. */

@@ -1,4 +1,4 @@
-import { readdirSync, renameSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { readdirSync, renameSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { createVo, joinWithTicket, loadVo } from '../../../node/vo/index.ts'
@@ -17,7 +17,7 @@ const missingPeer = async (): Promise<never> => {
 describe('the first machine', () => {
   test('creates the VO with its user as the first member', async () => {
     const { first, vo } = await grid('quiet-heron')
-    expect(vo).toMatchObject({ name: 'quiet-heron', isAuthority: true, authorityPeer: first.nodeKey.id })
+    expect(vo).toMatchObject({ name: 'quiet-heron', isAuthority: true })
     expect(vo.member).toEqual({ id: first.user.id, name: 'Ada' })
     const files = readdirSync(first.data.file('vo'))
     expect(files.toSorted()).toEqual([
@@ -35,6 +35,13 @@ describe('the first machine', () => {
     const { first, vo } = await grid()
     const again = await loadVo(await first.restarted())
     expect(again).toMatchObject({ fingerprint: vo.fingerprint, isAuthority: true, member: vo.member })
+  })
+
+  test('completes a creation that was interrupted before the roster was written', async () => {
+    const { first } = await grid()
+    rmSync(first.data.file('vo/roster'))
+    const { view } = (await loadVo(await first.restarted()))!.roster
+    expect(view.founding).toMatchObject({ member: first.user.id, name: 'Ada', isInvitingRestricted: true })
   })
 
   test('generates a name if none is given', async () => {
@@ -71,7 +78,7 @@ describe('a machine with a ticket', () => {
     const bea = await joined('Bea')
     const carl = await joined('Carl')
     expect(bea.vo).toMatchObject({ fingerprint: vo.fingerprint, name: vo.name, isAuthority: false })
-    expect(bea.vo).toMatchObject({ authorityPeer: first.nodeKey.id, contact: { addresses: addressesOf(first) } })
+    expect(bea.vo).toMatchObject({ contact: { peer: first.nodeKey.id, addresses: addressesOf(first) } })
     expect(bea.vo.member).toEqual({ id: bea.at.user.id, name: 'Bea' })
     for (const [one, other] of [
       [bea, carl],
@@ -79,6 +86,9 @@ describe('a machine with a ticket', () => {
       [{ at: first, vo }, bea],
       [bea, { at: first, vo }],
     ] as const) {
+      await one.vo.admission.catchUp(other.at.nodeKey.id, async (pull) =>
+        other.vo.admission.answerPull(one.at.nodeKey.id, pull),
+      )
       const presented = overTheWire(other.vo.admission.present())
       expect(one.vo.admission.check(other.at.nodeKey.id, presented).untilMs).toBeGreaterThan(one.at.wallMs())
     }
@@ -326,14 +336,14 @@ describe('a join reply', () => {
     expect(await loadVo(at)).toBeUndefined()
   })
 
-  test('with certificates for other keys is rejected', async () => {
+  test('without the start of the roster is rejected', async () => {
     const { clock, vo, ticket } = await grid()
-    const [at, other] = [await machine(clock), await machine(clock)]
-    const forOther = async (where: unknown, request: Plain): Promise<unknown> => {
-      const { user: _, ...rest } = request as Record<string, Plain>
-      return await requestTo(vo, other)(where, rest)
-    }
-    await expect(joinWithTicket(at, { ticket: await ticket(), request: forOther })).rejects.toThrow(
+    const at = await machine(clock)
+    const withoutRoster = async (where: unknown, request: Plain): Promise<unknown> => ({
+      ...((await requestTo(vo, at)(where, request)) as object),
+      roster: { statements: [] },
+    })
+    await expect(joinWithTicket(at, { ticket: await ticket(), request: withoutRoster })).rejects.toThrow(
       coded('CREDENTIAL_INVALID'),
     )
     expect(await loadVo(at)).toBeUndefined()

@@ -25,14 +25,13 @@ const code = (expected: string): unknown => expect.objectContaining({ code: expe
 const owner = (vo: Vo): Caller => ({ via: 'socket', member: vo.member })
 const sync = (from: Vo, to: Vo): unknown => to.roster.merge(from.roster.entries.map(({ statement }) => statement))
 
-/** Returns the session routes of a machine whose network connects it to these released daemons. */
-function sessionsAt(vo: Vo, { nodeKey, wallMs }: TestMachine, outdated: string[] = []): DaemonSessions {
+/** Returns the session routes of a machine without peers. */
+function sessionsAt(vo: Vo, { nodeKey, wallMs }: TestMachine): DaemonSessions {
   const runtime = { crypto: createCrypto(nodeKey), wallMs: wallMs() }
-  const network = { self: nodeKey.id, runtime, addresses: () => [], connected: () => outdated }
+  const network = { self: nodeKey.id, runtime, addresses: () => [], connected: () => [] }
   return new DaemonSessions({
     vo,
     network,
-    link: { outdated: () => outdated },
     discovery: new Map(),
   } as unknown as SessionDependencies)
 }
@@ -40,14 +39,14 @@ function sessionsAt(vo: Vo, { nodeKey, wallMs }: TestMachine, outdated: string[]
 /** Creates a grid whose founder, Ada, has also logged in on a laptop. */
 async function withLaptop(clock = new Clock()) {
   const { vo, first, joined } = await grid('lab', clock)
-  const invite = async (outdated: string[] = []): Promise<string> => {
+  const invite = async (): Promise<string> => {
     const [secret, expiresAtMs] = [Uint8Array.from(randomBytes(16)), clock.wallMs + MINUTE_MS]
     const ticket = { witness: first.nodeKey.id, expiresAtMs }
     const proven = await loginTicketSigner(secret)(
       CREDENTIAL_CONTEXT,
       credentialToSign(vo.fingerprint, { member: first.user.id, ticket }),
     )
-    await sessionsAt(vo, first, outdated).addCredential(owner(vo), { name: 'ticket', ticket, ...proven })
+    await sessionsAt(vo, first).addCredential(owner(vo), { name: 'ticket', ticket, ...proven })
     return formatTicket({
       name: 'lab',
       fingerprint: vo.fingerprint,
@@ -86,10 +85,6 @@ describe('a login ticket', () => {
       requestTo(vo, at)(where, request).then(() => Promise.reject(new Error('lost')))
     await expect(join(at, ticket, losing)).rejects.toThrow('lost')
     expect((await join(at, ticket)).member?.name).toBe('Ada')
-  })
-
-  test('is not issued next to a daemon of the first release', async () => {
-    await expect((await withLaptop()).invite(['old'])).rejects.toThrow('the older roost on old')
   })
 })
 

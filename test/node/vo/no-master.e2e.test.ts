@@ -1,4 +1,4 @@
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { signStatement } from '../../../node/keys/index.ts'
 import { CatchUp, createVo, joinWithTicket, loadVo, type Vo } from '../../../node/vo/index.ts'
@@ -20,7 +20,6 @@ interface Node {
 }
 
 const coded = (code: string): unknown => expect.objectContaining({ code })
-const unreachable = (): Promise<never> => Promise.reject(new Error('the first machine is gone'))
 
 async function grid(): Promise<TestGrid> {
   const created = await newGrid()
@@ -81,7 +80,7 @@ test('invitations, joins and renewals continue for a year without the first mach
   await first.data.close()
   for (let day = 1; day <= 366; day++) {
     clock.wallMs += DAY_MS
-    for (const { vo } of nodes) await vo.renew(unreachable)
+    for (const { vo } of nodes) await vo.certificates.renew()
     if (day % 45 === 0) nodes.push(await invite(nodes.at(-1)!, clock))
     if (day % 5 !== 0) continue
     for (const host of nodes) await admit(host, nodes.at(-1)!)
@@ -98,7 +97,7 @@ test('invitations, joins and renewals continue for a year without the first mach
   expect(awake.vo.roster.view.admins.map(({ member }) => member)).toEqual([first.user.id])
 })
 
-test("a revoked member's connections, requests, renewals and tickets are refused", async () => {
+test("a revoked member's connections, requests and tickets are refused", async () => {
   const { clock, first, vo, joined, ticket } = await grid()
   const [admin, member] = [{ at: first, vo }, await joined()]
   await vo.admin.revoke([member.at.user.id])
@@ -108,9 +107,6 @@ test("a revoked member's connections, requests, renewals and tickets are refused
   await expect(request(member, admin)).rejects.toThrow(coded('CREDENTIAL_REVOKED'))
   await expect(admit(admin, late)).rejects.toThrow(coded('CREDENTIAL_INVALID'))
   await expect(request(late, admin)).rejects.toThrow(coded('CREDENTIAL_INVALID'))
-  const renewal = { type: 'renew', fingerprint: vo.fingerprint, certificate: member.vo.certificates.nodeCertificate }
-  await expect(vo.admission.join(member.at.nodeKey.id, renewal)).rejects.toThrow(coded('CREDENTIAL_REVOKED'))
-  await expect(vo.joins.certify({ node: late.at.nodeKey.id })).rejects.toThrow(coded('CREDENTIAL_INVALID'))
   const other = { ...(await machine(clock)), user: member.at.user }
   await expect(joinWithTicket(other, { ticket: await ticket(), request: requestTo(vo, other) })).rejects.toThrow(
     coded('CREDENTIAL_REVOKED'),
@@ -136,7 +132,7 @@ test('a node that was offline does not trust its first peer until it has a secon
 
 test('an outsider gets no part of the roster', async () => {
   const [{ vo }, other] = [await grid(), await grid()]
-  const pull = { buckets: [], from: 0, certificates: [other.vo.certificates.nodeCertificate] }
+  const pull = { buckets: [], from: 0 }
   expect(vo.admission.answerPull(other.first.nodeKey.id, pull)).toEqual({ statements: [] })
 })
 
@@ -180,15 +176,10 @@ test('a restored authority key does not start a separate grid, and a damaged ros
   await expect(loadVo(first)).rejects.toThrow('roster is damaged')
 })
 
-test('an invented key has no access, except while a migrated grid may have unlisted members', async () => {
-  const { clock, first, vo } = await grid()
+test('an invented key has no access', async () => {
+  const { clock, vo } = await grid()
   const { id } = (await machine(clock)).user
   expect(() => vo.requireAccess(id)).toThrow(coded('NOT_MEMBER'))
-  rmSync(first.data.file('vo/roster'))
-  const migrated = (await loadVo(await first.restarted()))!
-  migrated.requireAccess(id)
-  clock.wallMs += 30 * DAY_MS
-  expect(() => migrated.requireAccess(id)).toThrow(coded('NOT_MEMBER'))
 })
 
 test('a node-only deputy admits a member without learning the secret, and only until the ticket is used up', async () => {

@@ -3,7 +3,7 @@ import { createPrivateKey, generateKeyPairSync } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import * as x509 from '@peculiar/x509'
-import { importPublicKey } from '../../../node/keys/index.ts'
+import { importPublicKey, type Key } from '../../../node/keys/index.ts'
 import { DAY_MS } from './grid.ts'
 import type { TestMachine } from './grid.ts'
 
@@ -61,6 +61,24 @@ export async function certificateOf(parts: Parts): Promise<Uint8Array> {
     ],
   })
   return new Uint8Array(certificate.rawData)
+}
+
+/** Signs a certificate with another key than its holder's, as the authority did up to release 0.4. */
+export function issuedBy(
+  issuer: Key,
+  holder: Key,
+  { role, name, wallMs }: { readonly role: 'node' | 'member'; readonly name: string; readonly wallMs: number },
+): Promise<Uint8Array> {
+  return certificateOf({
+    issuerName: 'a grid',
+    signingKey: issuer.privateKey,
+    subject: name,
+    publicKey: holder.publicKey,
+    uris: [`roost:${role}:${holder.id}`],
+    isAuthority: false,
+    fromMs: wallMs,
+    untilMs: wallMs + 30 * DAY_MS,
+  })
 }
 
 export function someKey(): KeyObject {

@@ -2,7 +2,6 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   NonceCache,
-  parseJoinReply,
   parseJoinRequest,
   parsePresented,
   parseSignedStatement,
@@ -109,7 +108,7 @@ describe('NonceCache', () => {
 })
 
 describe('messages', () => {
-  const readers = { parseJoinReply, parseJoinRequest, parsePresented, parseSignedStatement }
+  const readers = { parseJoinRequest, parsePresented, parseSignedStatement }
 
   test.each(Object.entries(readers))('%s rejects invalid input with a typed error', (_, parse) => {
     fc.assert(

@@ -223,16 +223,15 @@ async function joinAsGuest(session: Session, daemon: SharedDaemon, ticket: Ticke
   const { userDir, userName: name } = await session.settings()
   if (!isMemberName(name)) throw new RoostError('USAGE', `invalid member name ${JSON.stringify(name)}`)
   const user = await openUser(userDir)
-  const { reply } = await requestAdmission(
+  await requestAdmission(
     ticket,
     { node: daemon.node, nodeName: undefined, user, userName: name, isGuest: true },
     (addresses, request) => enrol(session, daemon, { peer: addresses[0]?.split('/').at(-1) ?? '', addresses }, request),
   )
-  const { member: issued } = reply as { readonly member?: Uint8Array }
   await storeMemberCertificate(
     user,
     ticket.fingerprint,
-    issued ?? (await selfSign(user.key, { role: 'member', name, wallMs: Date.now() })),
+    await selfSign(user.key, { role: 'member', name, wallMs: Date.now() }),
   )
   await removeLogin(userDir, ticket.fingerprint)
   return { id: user.id, name }

@@ -1,0 +1,2 @@
+export { isEnrolmentRequest } from './enrolment.ts'
+export { RosterMigration } from './roster-migration.ts'
