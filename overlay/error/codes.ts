@@ -603,11 +603,6 @@ export const ERROR_CODES = {
     meaning: 'the changes since this cursor are no longer known',
     hint: 'start a new watch without a cursor, and then list the files to catch up',
   },
-  CATALOG_OUTDATED: {
-    exit: EXIT.conflict,
-    meaning: "a replica of the volume's catalog is too old for this operation",
-    hint: 'start and upgrade the nodes that `roost doctor` lists',
-  },
   VOLUME_OFFLINE: {
     exit: EXIT.unreachable,
     meaning: 'this machine uses the volume offline, and the operation needs a quorum',
