@@ -101,7 +101,6 @@ export async function leaseHost(
     config,
     log,
     runtime: network.runtime,
-    surroundings: network.runtime,
     isBlocked: (peer) => network.isBlocked(peer),
     ...(dependencies.gateway && { isClient: true, gateway: dependencies.gateway }),
     nodes: {

@@ -18,7 +18,7 @@ export interface GridHealthDependencies extends SurveyDependencies {
  * settings or the output of the owner's commands, so only their state is shared.
  */
 const PUBLIC_CHECKS =
-  /^(admins?|certificate|clock|listening|membership|peers?|quorum|reach|renewal|retiring|versions|volume)\b/
+  /^(admins?|certificate|clock|listening|membership|peers?|quorum|reach|retiring|versions|volume)\b/
 /** How long an answer to peers is reused, because computing it sends requests to further peers. */
 const REUSE_MS = 2_000
 const ANSWER_MS_MAX = 20_000

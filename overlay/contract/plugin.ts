@@ -238,8 +238,6 @@ export interface Host extends ProtocolHost {
   service<T>(name: string): T
   /** Counters and gauges of this plugin on `/metrics`, under `roost_<plugin>_`. */
   readonly metrics: Metrics
-  /** @deprecated Use `runtime`. */
-  readonly surroundings: Runtime
 }
 
 /** Opens a TCP connection inside a unit's network. Rejects if nothing listens there. */

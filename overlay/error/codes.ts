@@ -220,7 +220,7 @@ export const ERROR_CODES = {
   GROUP_DISSOLVED: {
     exit: EXIT.notFound,
     meaning: 'the replica group of a removed volume has been freed',
-    hint: 'try again; a daemon of an older version must be restarted to find a new volume with the same name',
+    hint: 'try again',
   },
   GROUP_UNREACHABLE: {
     exit: EXIT.unreachable,

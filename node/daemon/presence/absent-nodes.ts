@@ -124,7 +124,6 @@ export class AbsentNodes {
     return enrolled().filter(({ id }) => !listed.has(id))
   }
 
-  /** An older release sends all its nodes and no signatures, which yields nothing. */
   async #fetchFrom(peer: PeerId): Promise<SignedNode[]> {
     const signal = AbortSignal.timeout(ASK_TIMEOUT_MS)
     const response = await this.#parts.network.peerFetch(peer)('http://peer/gateway/nodes?only=absent', { signal })

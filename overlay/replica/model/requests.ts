@@ -20,7 +20,7 @@ export type ReplicaRequest =
     }
   /**
    * With `isStale`, any replica answers. With `isTombstone`, a node replies `done` if one of its tombstones has the id
-   * in `query`. In both cases `group` is `KIND.NAME`, to which released daemons reply `no-member`.
+   * in `query`. In both cases `group` is `KIND.NAME`.
    */
   | {
       readonly type: 'read'

@@ -90,7 +90,6 @@ export class Grid {
       config: { cores: 4, memoryBytes: 2 ** 30, copies: 1, users: false, ...this.settings },
       log: quiet,
       runtime,
-      surroundings: runtime,
       nodes: {
         list: () => [...this.#members.values()].map(infoOf),
         get: (id) => (this.#members.has(id) ? infoOf(this.#members.get(id)!) : undefined),
