@@ -1,7 +1,7 @@
 import type { Hono } from 'hono'
 import type { WholeGrid } from './grid.ts'
 import type { Audit, AuditTable } from '../audit/index.ts'
-import type { Log, PeerId, ProtocolHost, Runtime } from '../env/index.ts'
+import type { Log, PeerId, ProtocolHost } from '../env/index.ts'
 import type { Quotas } from '../quota/index.ts'
 import type { Groups, RestoreProgress } from '../replica/index.ts'
 import type { AccessTable, Policy, TokenScope } from '../vo/index.ts'

@@ -123,7 +123,7 @@ export class Grid {
       serveJob: async () => ({ end: async () => {} }),
       events: this.#eventsOf(node),
       trust: fakeTrust(),
-      policy: { declare: () => {}, authorize: () => {}, demand: () => {} },
+      policy: { declare: () => {}, authorize: () => {} },
       maintenance: { windows: () => [] },
       mount: () => {
         throw new Error('nothing is mounted')
