@@ -86,7 +86,7 @@ beforeAll(async () => {
     'wrong-grid': await (await joined('foreign')).certify('wrong-grid'),
   }
   const invitation = await transferInvitation(callers.revoked)
-  revokedTransfer = { invitation, connection: await TransferConnection.open('127.0.0.1', invitation) }
+  revokedTransfer = { invitation, connection: await openTransfer(invitation) }
   await callers.revoked.disconnect()
   await change(callers.revoked, 'revoked')
   await change(callers['wrong-role'], 'node')
@@ -187,6 +187,11 @@ async function transferInvitation(caller: TestCaller): Promise<Invitation> {
   return parseInvitation(await (await caller.fetch(sampleOf('POST /xfs/objects/invitation'))).json())
 }
 
+function openTransfer(invitation: Invitation): Promise<TransferConnection> {
+  const port = Number(/\/tcp\/(\d+)/.exec(target.addresses[0]!)![1])
+  return TransferConnection.open({ host: '127.0.0.1', port }, invitation)
+}
+
 describe('the tables', () => {
   test('declare every route that the daemon mounts, and no other file route', () => {
     expect(Object.keys(rules).filter((route) => rules[route]!.callers.length === 0)).toEqual([])
@@ -282,15 +287,15 @@ describe('the file transfer port', () => {
 
   test("accepts an admitted node's key and no other, and then asks for a capability", async () => {
     const invitation = await transferInvitation(callers['wrong-role'])
-    expect(await read(await TransferConnection.open('127.0.0.1', invitation))).toMatchObject([
+    expect(await read(await openTransfer(invitation))).toMatchObject([
       { head: { error: { message: expect.stringContaining('capability') } } },
     ])
-    await expect(TransferConnection.open('127.0.0.1', { ...invitation, key: randomBytes(32) })).rejects.toThrow()
+    await expect(openTransfer({ ...invitation, key: randomBytes(32) })).rejects.toThrow()
   })
 
   test('drops the connection and the key of a revoked node', async () => {
     await expect(read(revokedTransfer.connection)).rejects.toThrow()
-    await expect(TransferConnection.open('127.0.0.1', revokedTransfer.invitation)).rejects.toThrow()
+    await expect(openTransfer(revokedTransfer.invitation)).rejects.toThrow()
   })
 })
 
