@@ -158,7 +158,7 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
   const connection = { userDir, env: process.env, signal, unreachableHint: 'start it: `roost up`' }
   const byToken = tokenFetchFor(options, signal)
   const daemon = await fetchFor(dataDir, connection)
-  const guarded = versionGuardFor(dataDir, daemon, { env: process.env, version: ownVersion() })
+  const guarded = versionGuardFor(dataDir, daemon, { env: process.env, version: ownVersion(), acceptsNewer: true })
   const request = byToken ?? guarded(daemon)
   const orInJob = (own: Fetch): Fetch =>
     byToken || options.dataDir || options.context ? own : jobFetch(process.env, signal, own)

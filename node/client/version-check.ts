@@ -12,6 +12,8 @@ export interface VersionCheck {
   readonly command?: string | undefined
   /** The account of a shared daemon, which a guest cannot restart. */
   readonly sharedBy?: string | undefined
+  /** Set for a user's program, which must go on working when the daemon is upgraded. */
+  readonly acceptsNewer?: boolean
 }
 
 /** Makes a `fetch` send nothing until the daemon is known to have the right version. */
@@ -39,6 +41,7 @@ export function versionGuard(daemon: Fetch, findSocket: () => string | undefined
 
 /** Throws `DAEMON_VERSION_MISMATCH` unless a daemon's status or greeting has the program's version. */
 export function requireSameVersion(daemon: { readonly version?: string | undefined }, check: VersionCheck): void {
+  if (check.acceptsNewer && isNewer(daemon.version, check.version)) return
   if (daemon.version !== check.version) throw versionMismatch(daemon.version, check)
 }
 
@@ -48,7 +51,6 @@ export function versionMismatch(
   { version, command = 'roost', sharedBy }: VersionCheck,
 ): RoostError {
   const running = daemonVersion === FIRST_VERSION ? '0.1 to 0.3' : (daemonVersion ?? '0.4 or earlier')
-  const isNewer = daemonVersion !== undefined && daemonVersion.localeCompare(version, 'en', { numeric: true }) > 0
   const restart = sharedBy
     ? `ask ${sharedBy} to restart it with roost ${version}`
     : `restart it: \`${command} down && ${command} up --detach\`, or \`${command} service restart\``
@@ -57,8 +59,12 @@ export function versionMismatch(
     `the daemon${sharedBy ? ` of ${sharedBy}` : ''} runs roost ${running}, but this is roost ${version}`,
     {
       // A restart would be a downgrade, which cannot open the newer daemon's data.
-      hint: isNewer ? `use roost ${daemonVersion} here too` : restart,
+      hint: isNewer(daemonVersion, version) ? `use roost ${daemonVersion} here too` : restart,
       data: { version, ...(daemonVersion !== undefined && { daemonVersion }) },
     },
   )
+}
+
+function isNewer(daemonVersion: string | undefined, version: string): boolean {
+  return daemonVersion !== undefined && daemonVersion.localeCompare(version, 'en', { numeric: true }) > 0
 }

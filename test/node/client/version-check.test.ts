@@ -89,3 +89,9 @@ test.each([
     expect.objectContaining({ message, hint: 'ask alice to restart it with roost 0.5.0' }),
   )
 })
+
+test("a user's program accepts a newer daemon, but not an older one", () => {
+  const check = { version: '0.5.0', acceptsNewer: true }
+  expect(() => requireSameVersion({ version: '0.10.0' }, check)).not.toThrow()
+  expect(() => requireSameVersion({ version: '0.4.0' }, check)).toThrow('the daemon runs roost 0.4.0')
+})
