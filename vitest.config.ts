@@ -52,9 +52,7 @@ const LARGE_GRIDS = [
   'test/node/daemon/find.e2e.test.ts',
   'test/node/daemon/cells.e2e.test.ts',
   'test/package.system.test.ts',
-  // Beside three other files on two cores, the daemons of earlier releases lose their elections.
-  'test/compat/stored-data.e2e.test.ts',
-  'test/compat/upgrade.e2e.test.ts',
+  'test/compat/stored-data.system.test.ts',
   // Its emulated PC keeps real time, and misses its deadlines without a core of its own.
   'test/examples/netboot-guest.system.test.ts',
 ]

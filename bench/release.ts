@@ -1,6 +1,7 @@
-/** Measures whether short jobs have become slower than in the first release. The two grids take turns. */
-import { createGrid, removeGrid, startGrid } from '../test/compat/grid.ts'
-import { buildRelease, CURRENT } from '../test/compat/release.ts'
+/** Measures whether short jobs have become slower than in a release. The two grids take turns. */
+import { join } from 'node:path'
+import { createGrid, removeGrid, startGrid } from '../test/support/grid-node.ts'
+import { releaseDirectory } from './support/release.ts'
 import { header, quick, row, summary, timeMs } from './support/report.ts'
 
 const roundCount = quick ? 2 : 60
@@ -10,12 +11,13 @@ const COMMANDS = [
   { line: 'run --array 1-200 -- true', count: Math.ceil(roundCount / 10) },
 ]
 
-header('Short jobs, compared with the first release', { daemonCount: 3, roundCount })
+header('Short jobs, compared with a release', { daemonCount: 3, roundCount })
 
 const [released, current] = [createGrid(), createGrid()]
 try {
-  await startGrid(released, buildRelease())
-  await startGrid(current, CURRENT)
+  for (const node of released) node.install(join(releaseDirectory(), 'dist/roost.js'))
+  await startGrid(released)
+  await startGrid(current)
   // Both clients start with an empty code cache.
   for (const [node] of [released, current]) node.env['TMPDIR'] = node.home
   for (const { line, count } of COMMANDS) {

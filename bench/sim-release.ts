@@ -1,8 +1,9 @@
-/** Compares whole `roost sim run` commands with the first release: time, traffic, events and the quality of results. */
+/** Compares whole `roost sim run` commands with a release: time, traffic, events and the quality of results. */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { buildRelease, CURRENT, type Build } from '../test/compat/release.ts'
+import { ROOT } from '../scripts/docs/pages.ts'
+import { releaseDirectory } from './support/release.ts'
 import { header, quick } from './support/report.ts'
 
 /** The fields of `--json` that both versions print. */
@@ -29,14 +30,14 @@ const { values } = parseArgs({
 })
 const [churnCount, samplingCount] = quick ? [40, 200] : [1_000, 100_000]
 
-header('Simulations, compared with the first release', { seed: values.seed })
-const release = buildRelease()
-execFileSync(process.execPath, ['scripts/bundle.ts'], { cwd: CURRENT.root })
+header('Simulations, compared with a release', { seed: values.seed })
+const release = releaseDirectory()
+execFileSync(process.execPath, ['scripts/bundle.ts'], { cwd: ROOT })
 for (const line of [`churn --nodes ${churnCount}`, `sampling --nodes ${samplingCount}`])
-  compare(`roost sim run ${line}`, (build) => runCommand(build, line))
+  compare(`roost sim run ${line}`, (root) => runCommand(root, line))
 if (!values['no-traffic']) compare('During churn, all protocols', measureTraffic)
 
-function runCommand({ root }: Build, line: string): Figures {
+function runCommand(root: string, line: string): Figures {
   const args = `sim run ${line} --seed ${values.seed} --json`.split(' ')
   const startMs = performance.now()
   const { cpuMs, events, selection, membership, sampling } = readJson<Report>(join(root, 'roost'), args)
@@ -56,7 +57,7 @@ function runCommand({ root }: Build, line: string): Figures {
 }
 
 /** Repeats the churn run, because the release's report covers only two protocols and does not separate growth. */
-function measureTraffic({ root }: Build): Figures {
+function measureTraffic(root: string): Figures {
   const script = join(import.meta.dirname, 'support/churn-traffic.ts')
   return readJson(process.execPath, [script, root, String(churnCount), values.seed])
 }
@@ -66,8 +67,8 @@ function readJson<Value>(program: string, args: readonly string[]): Value {
   return JSON.parse(execFileSync(program, args, { env, encoding: 'utf8', stdio: 'pipe', maxBuffer: Infinity })) as Value
 }
 
-function compare(title: string, measure: (build: Build) => Figures): void {
-  const [before, after] = [measure(release), measure(CURRENT)]
+function compare(title: string, measure: (root: string) => Figures): void {
+  const [before, after] = [measure(release), measure(ROOT)]
   printRow(title, ['release', 'current', 'release/current'])
   for (const [name, old] of Object.entries(before)) {
     const now = after[name]

@@ -1,15 +1,14 @@
 // Injects faults into real daemons under ordinary work, and checks that nothing is lost. It needs root.
 import { execFileSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { buildRelease, CURRENT, type Build } from '../test/compat/release.ts'
 import { Nemesis } from '../test/nemesis/nemesis.ts'
 import { drawPlan, drawSoakPlan } from '../test/nemesis/plan.ts'
 import { whyNoNamespaces } from '../test/support/namespaces.ts'
+import { ROOT } from './docs/pages.ts'
 
 const USAGE = `usage: node scripts/nemesis.ts SEED MINUTES [OPTIONS]
-  --build COMMIT|DIR  test that commit or built checkout instead of the working tree
+  --build DIR         test that built checkout instead of the working tree
   --no-load           skip the fault that loads the host
   --soak              never restart the first machine, and check that its use of resources levels off
   --plant             damage the grid at the end, so that the run must fail
@@ -48,10 +47,8 @@ try {
 }
 process.exit()
 
-function prepareBuild(name: string | undefined): Build {
-  if (name === undefined) {
-    execFileSync(process.execPath, ['scripts/bundle.ts'], { cwd: CURRENT.root })
-    return CURRENT
-  }
-  return existsSync(name) ? { root: resolve(name), entry: resolve(name, 'dist/roost.js') } : buildRelease(name)
+function prepareBuild(directory: string | undefined): string {
+  if (directory !== undefined) return resolve(directory)
+  execFileSync(process.execPath, ['scripts/bundle.ts'], { cwd: ROOT })
+  return ROOT
 }

@@ -1,30 +1,24 @@
-import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import manifest from '../package.json' with { type: 'json' }
 import { COMMIT_FILE } from '../scripts/build/commit.ts'
-import { buildRelease, CURRENT, LATEST_RELEASE } from './compat/release.ts'
+import { ROOT } from '../scripts/docs/pages.ts'
 import { MachineView } from './support/machine-view.ts'
 import { whyUnavailable } from './support/test-cluster.ts'
 
 test.skipIf(whyUnavailable(['apt', 'nsenter', 'ip']))(
-  "apt upgrades the latest release's package, and the daemon keeps its files and its running job",
+  'apt upgrades the package, and the daemon keeps its files and its running job',
   async () => {
     const view = new MachineView()
     onTestFinished(() => view.end())
     await view.start()
     const shell = (script: string): Promise<string> => view.shell('root', script)
 
-    // The release's own scripts package it. They need node_modules to be a directory, not a link.
-    const { root } = buildRelease(LATEST_RELEASE)
-    const committed = execFileSync('git', ['log', '-1', '--format=%ct', LATEST_RELEASE], { cwd: CURRENT.root })
-    await shell(`mkdir -p source/node_modules; cd source
-      tar -c -C '${root}' --exclude ./node_modules --exclude ./.cache . | tar -x
-      mount --bind -o ro '${root}/node_modules/' node_modules
-      SOURCE_DATE_EPOCH=${Number(committed)} '${process.execPath}' scripts/package/main.ts --fast --out ../released
-      umount node_modules`)
-    await shell(`apt-get install -y ./released/*.deb
+    await shell(`dpkg-deb --raw-extract roost_*.deb earlier
+      sed -i 's/^Version: .*/&~earlier/' earlier/DEBIAN/control
+      dpkg-deb --build -Znone earlier earlier.deb`)
+    await shell(`apt-get install -y ./earlier.deb
       mkdir -p ~/.config/roost
       echo '{plugins: {aem: {lease: 10m}}}' >~/.config/roost/config.yaml
       roost up --detach
@@ -34,7 +28,7 @@ test.skipIf(whyUnavailable(['apt', 'nsenter', 'ip']))(
 
     expect(await shell('apt-get install -y ./roost_*.deb')).toMatch(/^1 upgraded, 0 newly installed/m)
     expect(await shell('dpkg --verify roost; head -1 /usr/share/doc/roost/CHANGELOG.md')).toBe('# Changelog\n')
-    const build = `${manifest.version} (commit ${readFileSync(join(CURRENT.root, COMMIT_FILE), 'utf8')})`
+    const build = `${manifest.version} (commit ${readFileSync(join(ROOT, COMMIT_FILE), 'utf8')})`
     expect(await shell('roost --version --verbose')).toBe(`${build}\n`)
     expect(await shell('tar -xf roost-*.tar.gz; roost-*/bin/roost --version --verbose')).toBe(`${build}\n`)
 

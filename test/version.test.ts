@@ -1,12 +1,11 @@
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { PROTOCOL_VERSION } from '../overlay/index.ts'
 import manifest from '../package.json' with { type: 'json' }
 import { findCommit } from '../scripts/build/commit.ts'
-import { DATA_RELEASES } from './compat/release.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
@@ -22,9 +21,11 @@ test.each([
   expect(pattern.exec(read(path))?.[1]).toBe(manifest.version)
 })
 
-test('the manual lists the commits that the compatibility tests build', () => {
-  const rows = read('docs/reference/versions.md').matchAll(/^\| [\d.]+ \| ([0-9a-f]{7,}) \|/gm)
-  expect([...rows].map(([, commit]) => commit)).toEqual(DATA_RELEASES)
+test('every release in the manual has a recorded grid', () => {
+  const rows = read('docs/reference/versions.md').matchAll(/^\| (\d+\.\d+)[.0]* \| [0-9a-f]{7,} \|/gm)
+  const releases = [...rows].map(([, release]) => release)
+  expect(releases).toContain('0.4')
+  expect(releases.filter((release) => !existsSync(join(ROOT, `test/compat/data/${release}.tar.xz`)))).toEqual([])
 })
 
 test('package.json has the protocol version, for rollouts to check', () => {

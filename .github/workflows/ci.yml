@@ -25,8 +25,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # The compatibility tests build the releases from history.
-          fetch-depth: 0
+          # The paths that changed in the last day decide which daemon tests run. Without such a base, all paths count.
+          fetch-depth: 200
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
         with:
@@ -40,4 +40,4 @@ jobs:
       - name: Run the checks
         run: .ci/run ${{ inputs.all && '--all' || '' }}
         env:
-          ROOST_CI_BASE: ${{ github.event.pull_request.base.sha }}
+          ROOST_CI_BASE: ${{ github.event_name == 'pull_request' && 'HEAD^' || '' }}

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { readPage } from '../../scripts/docs/pages.ts'
-import { buildRelease } from '../compat/release.ts'
+import { ENTRY } from '../support/entry.ts'
 import { MachineView } from '../support/machine-view.ts'
 import { whyUnavailable } from '../support/test-cluster.ts'
 
@@ -35,10 +35,10 @@ describe.skipIf(whyUnavailable(['apt', 'man', 'nsenter', 'ip', 'fusermount3']))(
     expect(await shell('roost-user', script)).toContain('roost was upgraded')
   })
 
-  test("the Debian package upgrades the first release's daemon, with its files and its running job", async () => {
+  test('the Debian package takes over from a daemon installed elsewhere, with its files and its running job', async () => {
     await shell(
       'root',
-      `roost() { '${process.execPath}' '${buildRelease().entry}' "$@"; }
+      `roost() { '${process.execPath}' '${ENTRY}' "$@"; }
       mkdir -p ~/.config/roost
       echo '{port: 0, plugins: {aem: {lease: 10m}}}' >~/.config/roost/config.yaml
       roost up --detach

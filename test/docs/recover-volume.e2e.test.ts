@@ -1,6 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { createGrid, GridNode, startGrid } from '../compat/grid.ts'
-import { CURRENT } from '../compat/release.ts'
+import { createGrid, GridNode, startGrid } from '../support/grid-node.ts'
 import { until } from '../support/machine.ts'
 import { documentedSteps, untilCaughtUp, untilVolumeIsWhole, WAIT_MS } from '../support/procedures.ts'
 
@@ -17,7 +16,7 @@ test("a volume's owner recovers it, and the lost machines' newer files merge", {
       async () => (await node.runWith({ stdin }, 'fs', 'put', '-', path)).status === 0,
       WAIT_MS,
     )
-  await startGrid(grid, CURRENT)
+  await startGrid(grid)
   await n3.text('fs mk home')
   await n3.text('fs put - home:/both.txt', 'old')
   await n3.text('fs chmod 777 home:/ home:/both.txt')
@@ -25,7 +24,7 @@ test("a volume's owner recovers it, and the lost machines' newer files merge", {
   await untilVolumeIsWhole(n3, 'home')
   await untilCaughtUp(n3, [n1, n2])
   // This machine has no replica, so it cannot tell who owns the volume.
-  await n4.start(CURRENT, '--join', (await n1.json('invite')).ticket)
+  await n4.start('--join', (await n1.json('invite')).ticket)
   await untilReads(n4, 'home:/both.txt', 'old')
 
   await n3.stop('SIGKILL')
@@ -33,7 +32,7 @@ test("a volume's owner recovers it, and the lost machines' newer files merge", {
   await untilWrites(n2, 'home:/both.txt', 'theirs')
   await untilWrites(n2, 'vault:/secret', 'secret')
   await Promise.all([n1.stop('SIGKILL'), n2.stop('SIGKILL')])
-  await n3.start(CURRENT)
+  await n3.start()
   await until('home has no quorum', async () => (await n3.ask('/vo/recovery/volumes/home')).groups.length > 0, WAIT_MS)
   expect(await n4.run('recover', 'home', '--yes')).toMatchObject({ status: 4 })
   expect(await n3.run('recover', 'vault', '--yes')).toMatchObject({ status: 4 })
@@ -42,7 +41,7 @@ test("a volume's owner recovers it, and the lost machines' newer files merge", {
   await untilWrites(n3, 'home:/both.txt', 'mine')
   await untilReads(n4, 'home:/both.txt', 'mine')
 
-  await n2.start(CURRENT)
+  await n2.start()
   await untilReads(n3, 'home:/new', 'theirs')
   await untilReads(n3, 'home:/both.conflict-n2.txt', 'theirs')
   expect(await n2.text('fs cat home:/both.txt')).toBe('mine')
@@ -52,6 +51,6 @@ test("a volume's owner recovers it, and the lost machines' newer files merge", {
   expect(await n2.json('fs', 'merge', 'vault')).toMatchObject({ mergedCount: 0 })
 
   await n3.stop()
-  await n3.start(CURRENT)
+  await n3.start()
   await untilReads(n3, 'home:/new', 'theirs')
 })

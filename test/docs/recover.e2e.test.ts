@@ -1,8 +1,7 @@
 import { globSync, readFileSync, statSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { temporaryDirectory } from '../aem/execution/fixture.ts'
-import { createGrid, GridNode, startGrid } from '../compat/grid.ts'
-import { CURRENT } from '../compat/release.ts'
+import { createGrid, GridNode, startGrid } from '../support/grid-node.ts'
 import { until } from '../support/machine.ts'
 import { documentedSteps, untilCaughtUp, untilLost, untilVolumeIsWhole, WAIT_MS } from '../support/procedures.ts'
 
@@ -32,7 +31,7 @@ async function follow(heading: string): Promise<string> {
 
 beforeAll(async () => {
   n4.configure('name: n4\nuser-name: user-n4\nlisten: 127.0.0.1\nport: 0\napi-port: 0\n')
-  await startGrid(grid, CURRENT)
+  await startGrid(grid)
   await n3.text('fs mk home')
   await n3.text('fs put - home:/f', 'precious')
   await n3.text('fs chmod 777 home:/')

@@ -1,7 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import type { Build } from '../compat/release.ts'
 import { until } from '../support/machine.ts'
 import { TestInternet, type Route, type TestHost } from '../support/namespaces.ts'
 import { Marks } from './marks.ts'
@@ -25,7 +24,7 @@ export class Grid {
   readonly #shape: Shape
   readonly #cuts = new Set<readonly Route[]>()
 
-  constructor(shape: Shape, build: Build) {
+  constructor(shape: Shape, build: string) {
     this.#shape = shape
     this.members = Array.from(
       { length: shape.machinesCount },
@@ -52,10 +51,6 @@ export class Grid {
     await admin.call('POST', '/volumes', { name: VOLUME })
     await admin.call('POST', `/xfs/volumes/${VOLUME}/changes`, { type: 'set', path: '/', mode: 0o777 })
     for (const member of members) await insist(() => member.call('GET', `/xfs/volumes/${VOLUME}`))
-    await this.mount()
-  }
-
-  async mount(): Promise<void> {
     await Promise.all(this.mounters.map((member) => member.mount()))
   }
 

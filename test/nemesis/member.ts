@@ -5,7 +5,6 @@ import { dirname, join } from 'node:path'
 import { socketFetch } from '../../node/client/index.ts'
 import { LOG_NAME, SOCKET_NAME } from '../../node/data/index.ts'
 import type { Fetch } from '../../overlay/contract/index.ts'
-import type { Build } from '../compat/release.ts'
 import { Machine } from '../support/machine.ts'
 import { addressOf, type TestHost } from '../support/namespaces.ts'
 import { quote, ShellPool, type ShellResult } from './shell.ts'
@@ -24,7 +23,8 @@ export class Member {
   readonly host: TestHost
   readonly machine: Machine
   readonly fetch: Fetch
-  build: Build
+  /** The top of a built checkout. */
+  readonly build: string
   /** False while a fault has stopped or paused the daemon. */
   isUp = false
   /** Where the shared volume is mounted, if it is. */
@@ -32,11 +32,8 @@ export class Member {
   readonly #relay: ChildProcess
   readonly #shells: ShellPool
   #pid: number | undefined
-  #mountsCount = 0
-  /** The length of the part of the daemon's log that an earlier build wrote. */
-  #formerLogLength = 0
 
-  constructor(number: number, host: TestHost, build: Build) {
+  constructor(number: number, host: TestHost, build: string) {
     this.name = `m${number}`
     this.host = host
     this.build = build
@@ -94,20 +91,14 @@ export class Member {
     this.isUp = name === 'SIGCONT'
   }
 
-  install(build: Build): void {
-    this.#formerLogLength += this.readLog().length
-    this.build = build
-  }
-
-  /** Returns what the installed build has logged. */
   readLog(): string {
     const file = join(this.machine.dataDir, LOG_NAME)
-    return existsSync(file) ? readFileSync(file, 'utf8').slice(this.#formerLogLength) : ''
+    return existsSync(file) ? readFileSync(file, 'utf8') : ''
   }
 
-  /** Mounts the shared volume with the installed build. An earlier mount stays, for the scripts that still use it. */
+  /** Mounts the shared volume. */
   async mount(): Promise<void> {
-    const directory = join(this.machine.home, `mount${++this.#mountsCount}`)
+    const directory = join(this.machine.home, 'mount')
     await this.roost('fs', 'mount', VOLUME, directory)
     this.mountPoint = directory
   }
@@ -136,7 +127,7 @@ export class Member {
 
   /** Returns a command line for the installed CLI. */
   command(...args: string[]): string {
-    return [join(this.build.root, 'roost'), ...args].map(quote).join(' ')
+    return [join(this.build, 'roost'), ...args].map(quote).join(' ')
   }
 
   roost(...args: string[]): Promise<string> {

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { buildRelease, CURRENT, LATEST_RELEASE, type Build } from '../compat/release.ts'
+import { ROOT } from '../../scripts/docs/pages.ts'
 import { checkBystanders, checkErrors, checkLog, type Violation } from './checks.ts'
 import { Clients } from './clients.ts'
 import { FAULTS } from './faults.ts'
@@ -17,7 +17,7 @@ import { HANG_MS } from './patience.ts'
 import type { Episode, Plan, Strike } from './plan.ts'
 import { formatReport } from './report.ts'
 import type { Workload } from './workload.ts'
-import { LATER_WORKLOADS, UPGRADE_WORKLOADS, type Workloads } from './workloads/index.ts'
+import { WORKLOADS } from './workloads/index.ts'
 
 const HASTY_MS = 3_000
 
@@ -25,8 +25,8 @@ export interface NemesisOptions {
   readonly plan: Plan
   /** The command that repeats the run. */
   readonly replay: string
-  /** Default: the working tree's bundle. */
-  readonly build?: Build
+  /** The top of a built checkout. Default: the working tree. */
+  readonly build?: string
   /** Whether to keep the history and logs of a run that passes. */
   readonly keepsLogs?: boolean
   say?(line: string): void
@@ -40,13 +40,11 @@ export class Nemesis {
   readonly #violations: Violation[] = []
   readonly #grid: Grid
   readonly #clients: Clients
-  /** From when all machines ran the build under test. */
-  #upgradedMs = 0
 
   constructor(options: NemesisOptions) {
-    const { plan, build = CURRENT } = options
+    const { plan, build = ROOT } = options
     this.#options = options
-    this.#grid = new Grid(plan.shape, plan.shape.isUpgraded ? buildRelease(LATEST_RELEASE) : build)
+    this.#grid = new Grid(plan.shape, build)
     this.#clients = new Clients(plan.seed, HANG_MS)
   }
 
@@ -58,7 +56,7 @@ export class Nemesis {
     violations.push(...(await this.#clients.stop()))
     this.#say('checking')
     if (this.#grid.members.every(({ isUp }) => isUp)) violations.push(...(await this.#checkWorkloads()))
-    violations.push(...checkErrors(this.#history.operations.filter(({ startMs }) => startMs >= this.#upgradedMs)))
+    violations.push(...checkErrors(this.#history.operations))
     for (const member of this.#grid.members) violations.push(...checkLog(member.name, member.readLog()))
     return violations
   }
@@ -96,9 +94,7 @@ export class Nemesis {
     await this.#grid.start()
     // The trash and results are kept for days, so only a limit can end their growth within hours.
     if (soakMinutes !== undefined) await this.#grid.admin.roost('node', 'offer', '--disk', '600MiB')
-    await this.#startWorkloads(UPGRADE_WORKLOADS)
-    if (shape.isUpgraded) await this.#upgrade()
-    await this.#startWorkloads(LATER_WORKLOADS)
+    await this.#startWorkloads()
     await this.#requireService('before the faults')
     const [footprints, endMs] = [[] as Footprint[], this.#history.nowMs + (soakMinutes ?? Infinity) * 60_000]
     for (const episode of episodes) {
@@ -118,30 +114,16 @@ export class Nemesis {
     this.#violations.push(...(await this.#clients.finish()))
   }
 
-  async #startWorkloads(workloads: Workloads): Promise<void> {
+  async #startWorkloads(): Promise<void> {
     const context = { seed: this.#options.plan.seed, grid: this.#grid, history: this.#history }
     // A larger grid has more clients, but no more processors.
     const slowdown = this.#grid.members.length / 3
-    const prepared = Object.entries(workloads).map(async ([name, prepare]) => [name, await prepare(context)] as const)
+    const prepared = Object.entries(WORKLOADS).map(async ([name, prepare]) => [name, await prepare(context)] as const)
     for (const [name, workload] of await Promise.all(prepared)) {
       this.#workloads.set(name, workload)
       for (const client of workload.clients)
         this.#clients.start(name, { ...client, pauseMs: client.pauseMs * slowdown })
     }
-  }
-
-  async #upgrade(): Promise<void> {
-    for (const member of this.#grid.members) {
-      await this.#requireService(`before the upgrade of ${member.name}`)
-      await this.#grid.settle()
-      this.#say(`upgrade ${member.name}`)
-      await member.stop()
-      member.install(this.#options.build ?? CURRENT)
-      await member.start()
-    }
-    await this.#grid.settle()
-    await this.#grid.mount()
-    this.#upgradedMs = this.#history.nowMs
   }
 
   async #roll(): Promise<void> {

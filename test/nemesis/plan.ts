@@ -5,15 +5,12 @@ export interface Shape {
   readonly machinesCount: number
   /** Whether the first machine is declared `always` available, and the others `sometimes`. */
   readonly hasServer?: true
-  /** Whether the machines start with an earlier release, and are upgraded one by one under load. */
-  readonly isUpgraded?: true
 }
 
 export const SHAPES: readonly Shape[] = [
   { name: 'three machines', machinesCount: 3 },
   { name: 'five machines', machinesCount: 5 },
   { name: 'a server and two desktops', machinesCount: 3, hasServer: true },
-  { name: 'three machines that are upgraded', machinesCount: 3, isUpgraded: true },
 ]
 
 /** The faults that can strike a second machine during another fault. */

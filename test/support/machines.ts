@@ -36,7 +36,6 @@ export async function gridOf(
         readonly hasSeveralCells?: boolean
         /** The `roost` script of another build. */
         readonly launcher?: string
-        prepare?(machine: Machine, index: number): void
       } = '',
 ): Promise<Member[]> {
   const members: Member[] = []
@@ -48,7 +47,6 @@ export async function gridOf(
     if (typeof config !== 'string') machine.configure(config.all)
     else if (index === 0 && config !== '') machine.configure(config)
     if (typeof config !== 'string' && config.hasSeveralCells) writeNodeKey(machine, index)
-    if (typeof config !== 'string') config.prepare?.(machine, index)
     const ticket = index === 0 ? undefined : (await members[0]!.machine.json('invite')).ticket
     const daemon = await machine.up(...(ticket === undefined ? [] : ['--join', ticket]))
     members.push({ machine, daemon, id: (await machine.ask('/status')).id })

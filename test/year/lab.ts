@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import type { Build } from '../compat/release.ts'
+import { ENTRY } from '../support/entry.ts'
 import { Machine, until } from '../support/machine.ts'
 import { stablePort } from '../support/machines.ts'
 
@@ -33,7 +33,7 @@ export class Lab {
   }
 
   /** Sets up a machine without starting its daemon. */
-  async install(name: string, build: Build, settings: Record<string, string> = {}): Promise<LabMachine> {
+  async install(name: string, settings: Record<string, string> = {}): Promise<LabMachine> {
     const machine = new Machine({
       ...(await stablePort()),
       ROOST_NAME: name,
@@ -42,7 +42,7 @@ export class Lab {
       NODE_OPTIONS: `--import=${new URL('moved-clock.js', import.meta.url)}`,
       ...settings,
     })
-    machine.install(build.entry)
+    machine.install(ENTRY)
     machine.configure('plugins: { aem: { users: false, keep: 400d } }')
     this.all.push({ name, machine })
     return this.all.at(-1)!
@@ -81,13 +81,13 @@ export class Lab {
   }
 
   /** Writes a file and runs a job, repeating requests that the grid rejects while it recovers. */
-  async work({ machine }: LabMachine, description: object = {}): Promise<void> {
+  async work({ machine }: LabMachine): Promise<void> {
     const name = `work-${this.files.length}-day-${this.day}`
     writeFileSync(join(machine.home, name), contentOf(name))
     await untilVolumeFound(machine)
     await until(`${name} is stored`, () => machine.json('fs', 'put', name, `lab:/${name}`), WAIT_MS)
     this.files.push(name)
-    const id = await this.submit(machine, name, description)
+    const id = await this.submit(machine, name)
     await untilDone(machine, id)
   }
 

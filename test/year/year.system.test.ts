@@ -1,7 +1,6 @@
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeEach, expect, test } from 'vitest'
-import { buildRelease, CURRENT } from '../compat/release.ts'
 import { until } from '../support/machine.ts'
 import { NO_MOUNT, SmallDisk } from '../support/small-disk.ts'
 import { Lab, type LabMachine } from './lab.ts'
@@ -10,8 +9,6 @@ import { Lab, type LabMachine } from './lab.ts'
 
 /** Certificates last 30 days, so each step of this length needs a renewal. */
 const STEP_DAYS = 26
-/** The first release keeps a job's output only where it ran, so output on n1 would be lost with that machine. */
-const NOT_ON_N1 = { where: 'Name != "n1"' }
 const lab = new Lab()
 const disk = SmallDisk.mount(512 * 1024)
 const recoveryFile = join(lab.dir, 'grid.key')
@@ -31,11 +28,10 @@ afterAll(async () => {
 
 const ticketFrom = async ({ machine }: LabMachine): Promise<string> => (await machine.json('invite')).ticket
 
-test('the grid is installed with the first release', async () => {
-  const release = buildRelease()
-  n1 = await lab.install('n1', release)
-  n2 = await lab.install('n2', release)
-  n3 = await lab.install('n3', release, { ROOST_DATA: join(disk!.path, 'data') })
+test('the grid is installed', async () => {
+  n1 = await lab.install('n1')
+  n2 = await lab.install('n2')
+  n3 = await lab.install('n3', { ROOST_DATA: join(disk!.path, 'data') })
   await lab.start(n1)
   for (const node of [n2, n3]) {
     cpSync(join(n1.machine.userDir, 'user.key'), join(node.machine.userDir, 'user.key'))
@@ -45,17 +41,16 @@ test('the grid is installed with the first release', async () => {
   await n1.machine.json('fs', 'mk', 'lab', '--copies', '3', '--shared')
   // This job waits all year, and outlives the machine that accepted it.
   await n1.machine.untilReplicated(await lab.submit(n1.machine, 'patient', { where: 'december' }))
-  for (const node of [n1, n2, n3]) await lab.work(node, NOT_ON_N1)
+  for (const node of [n1, n2, n3]) await lab.work(node)
 })
 
-test('it is upgraded, one machine at a time', async () => {
+test('it is restarted, one machine at a time', async () => {
   await lab.pass(STEP_DAYS / 2)
   for (const node of [n3, n1, n2]) {
     await lab.stop(node, 'SIGTERM')
-    node.machine.install(CURRENT.entry)
     await lab.start(node)
     await lab.settle()
-    await lab.work(node, NOT_ON_N1)
+    await lab.work(node)
   }
   await n1.machine.json('vo', 'backup', recoveryFile)
   await lab.pass(STEP_DAYS / 2)
@@ -87,7 +82,7 @@ test('a disk fills up, and is freed', async () => {
 
 test('a clone is turned away, and joins with its own identity', async () => {
   await lab.pass(STEP_DAYS)
-  n4 = await lab.install('n4', CURRENT)
+  n4 = await lab.install('n4')
   await lab.stop(n2, 'SIGTERM')
   cpSync(n2.machine.home, n4.machine.home, { recursive: true, filter: (path) => !path.endsWith('.sock') })
   await lab.start(n2)

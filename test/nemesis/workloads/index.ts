@@ -15,10 +15,9 @@ import { services } from './services.ts'
 import { sqlite } from './sqlite.ts'
 import { undelete } from './undelete.ts'
 
-export type Workloads = Readonly<Record<string, (context: Context) => Workload | Promise<Workload>>>
+type Workloads = Readonly<Record<string, (context: Context) => Workload | Promise<Workload>>>
 
-/** The workloads that also run while a grid is upgraded. */
-export const UPGRADE_WORKLOADS: Workloads = {
+export const WORKLOADS: Workloads = {
   objects,
   files,
   edits,
@@ -28,7 +27,10 @@ export const UPGRADE_WORKLOADS: Workloads = {
   services,
   rewrites,
   interruptions,
+  appends,
+  sqlite,
+  publishing,
+  undelete,
+  permissions,
+  runs: attachedRuns,
 }
-
-/** The workloads that start after an upgrade, because the earlier release fails them. */
-export const LATER_WORKLOADS: Workloads = { appends, sqlite, publishing, undelete, permissions, runs: attachedRuns }

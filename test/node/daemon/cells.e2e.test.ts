@@ -2,11 +2,10 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { buildRelease, SECOND_RELEASE } from '../../compat/release.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
-/** Real daemons in a grid that has outgrown one cell. They ask three nodes at a time, and the last is released. */
+/** Real daemons in a grid that has outgrown one cell. They ask three nodes at a time. */
 const COUNT = 12
 const machines: Machine[] = []
 let first: Machine
@@ -25,13 +24,7 @@ function submit(machine: Machine, job: object): Promise<{ id: string }> {
 beforeAll(async () => {
   const settings = async () => ({ ROOST_SOFTWARE: 'sh', ROOST_LABELS: `Rack=${machines.length}` })
   const all = 'discovery: { cell-size: 8, layout-interval: 20s, fan-out: 3 }'
-  const { entry } = buildRelease(SECOND_RELEASE)
-  const prepare = (machine: Machine, index: number): void => {
-    if (index < COUNT - 1) return
-    machine.install(entry)
-    machine.configure(all.replace(', fan-out: 3', ''))
-  }
-  const members = await gridOf(COUNT, machines, settings, { all, hasSeveralCells: true, prepare })
+  const members = await gridOf(COUNT, machines, settings, { all, hasSeveralCells: true })
   first = machines[0]!
   for (const machine of machines)
     await until('all stores are found', async () => (await find(machine, 'FreeStore > 0')).nodes.length === COUNT)

@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { GridNode } from '../../compat/grid.ts'
-import { CURRENT } from '../../compat/release.ts'
+import { GridNode } from '../../support/grid-node.ts'
 import { until } from '../../support/machine.ts'
 
 // The tests share one grid and build on each other.
@@ -17,10 +16,10 @@ const check = async (node: GridNode, name: string): Promise<any> =>
 const member = async (node: GridNode, name: string): Promise<any> =>
   (await node.ask('/vo/members')).members.find((one: any) => one.name === name)
 const join = async (node: GridNode, by: GridNode): Promise<void> =>
-  node.start(CURRENT, '--join', (await by.json('invite')).ticket)
+  node.start('--join', (await by.json('invite')).ticket)
 
 beforeAll(async () => {
-  await n1.start(CURRENT, '--grid', 'lab')
+  await n1.start('--grid', 'lab')
   await join(n2, n1)
   await expect(join(n3, n2)).rejects.toThrow('ask user-n1 for a ticket, or to run `roost vo inviters add user-n2`')
   expect(await n1.text('vo inviters add everyone')).toBe('may invite: admins, everyone\n')
@@ -68,7 +67,7 @@ test('without the first machine, a recovery file restores administration and mac
   n4.configure('plugins:\n  aem: { users: false }\n')
   await n4.text('join --ticket-file ticket --name n4 --listen 127.0.0.1 --port 0 --api-port 0')
   n5.env['ROOST_TICKET'] = ticket
-  await n5.start(CURRENT, '--join', 'env')
+  await n5.start('--join', 'env')
   await expect.poll(async () => (await n2.ask('/find', { where: 'Site == "lyon"' })).nodes.length).toBe(2)
   await expect(n4.text('invite')).rejects.toThrow('NOT_MEMBER')
   await expect(n4.text('fs mk mine')).rejects.toThrow('NOT_MEMBER')
@@ -116,7 +115,7 @@ test("a revocation drains and then ends the member's jobs, and reaches a node th
 
   await n5.stop()
   await n2.text('vo revoke n4')
-  await n5.start(CURRENT)
+  await n5.start()
   await expect.poll(() => n5.text('vo members')).toMatch(/revoked .* n4\n/)
 })
 

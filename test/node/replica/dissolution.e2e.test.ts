@@ -1,8 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { CONFIG_FILE, createGrid, startGrid, waitForMembers } from '../../compat/grid.ts'
-import { CURRENT } from '../../compat/release.ts'
+import { CONFIG_FILE, createGrid, startGrid, waitForMembers } from '../../support/grid-node.ts'
 import { Machine, until } from '../../support/machine.ts'
 
 const WAIT_MS = 90_000
@@ -23,10 +22,10 @@ test(
   "a dissolved volume's name is reused by a client, and on a machine that was off",
   { timeout: 240_000 },
   async () => {
-    await startGrid(grid, CURRENT)
+    await startGrid(grid)
     await n2.stop()
     n2.write(CONFIG_FILE, n2.read(CONFIG_FILE).replace('xfs: {', 'xfs: { empty-catalogs: 0,'))
-    await n2.start(CURRENT)
+    await n2.start()
     await waitForMembers(grid)
     await laptop.json('join', '--client', (await n1.json('invite')).ticket)
     await n1.text('fs mk home')
@@ -43,7 +42,7 @@ test(
 
     await laptop.json('fs', 'mk', 'scratch', '--shared')
     expect(await laptop.runWith({ stdin: 'new' }, 'fs', 'put', '-', 'scratch:/f')).toMatchObject({ status: 0 })
-    await n3.start(CURRENT)
+    await n3.start()
     await until('the stale replica has learned of it', () => hasTombstone(n3), WAIT_MS)
     for (const node of grid) expect(await node.text('fs cat scratch:/f')).toBe('new')
     expect((await n3.run('doctor')).stdout).toContain('plugin xfs')

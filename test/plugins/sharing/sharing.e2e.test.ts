@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { createGrid, GridNode, startGrid } from '../../compat/grid.ts'
-import { CURRENT } from '../../compat/release.ts'
+import { createGrid, GridNode, startGrid } from '../../support/grid-node.ts'
 import { Machine, until } from '../../support/machine.ts'
 
 const DEFAULT = '/shared/spaces/default'
@@ -13,7 +12,7 @@ const laptop = new Machine({ ROOST_USER_NAME: 'carol' })
 const machines = [...grid, laptop]
 
 beforeAll(async () => {
-  await startGrid(grid, CURRENT)
+  await startGrid(grid)
   await laptop.json('join', '--client', (await n1.json('invite')).ticket)
 })
 afterAll(async () => {
@@ -160,7 +159,7 @@ test("a subscriber gets each message once, although its machine, the space's lea
   await leader.stop('SIGKILL')
   await other.text('topic publish log -s @carol', lines.slice(300).join(''))
   await leader.text(`restore ${backup} --force`)
-  await leader.start(CURRENT)
+  await leader.start()
   for (const outcome of await Promise.all(subscribers))
     expect(outcome).toMatchObject({ status: 0, stdout: lines.join('') })
   expect(await leader.text('object get count')).toBe('2\n')
