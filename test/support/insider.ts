@@ -94,7 +94,3 @@ export async function makeInsider(
   }
   return { insider, connect }
 }
-
-export function authorityOf(_machine: unknown): never {
-  throw new Error('the authority issues no certificates; use `admitKey`')
-}

@@ -1,9 +1,9 @@
 import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createRuntime, deriveKey, generateKey, pemOf, rawPrivateKey } from '../../node/keys/index.ts'
+import { createRuntime, deriveKey, pemOf, rawPrivateKey } from '../../node/keys/index.ts'
 import { createNetwork, type Network } from '../../node/net/index.ts'
-import { authorityOf } from './insider.ts'
+import { admitKey, credentialsOf, trustingAdmission } from './insider.ts'
 import { Machine, until } from './machine.ts'
 import { findFreePort } from './ports.ts'
 
@@ -63,21 +63,16 @@ function writeNodeKey({ dataDir }: Machine, index: number): void {
   writeFileSync(join(dataDir, 'node.key'), pemOf(deriveKey('node key', Uint8Array.of(index))), { mode: 0o600 })
 }
 
-/** Creates an in-process node with a valid certificate and the given daemon's addresses, to act as a rogue member. */
+/** Creates an in-process node that is in the grid and has the given daemon's addresses, to act as a rogue member. */
 export async function networkIn(grid: Omit<Member, 'daemon'>): Promise<Network> {
-  const key = generateKey()
-  const authority = await authorityOf(grid.machine)
-  const certificate = await authority.issue({ role: 'node', publicKey: key.publicKey }, { wallMs: Date.now() })
+  const { key, certificate } = await admitKey(grid.machine)
   const nothing = (): void => {}
   const { addresses, grid: vo } = await grid.machine.ask('/status')
   const network = await createNetwork(
     { privateKey: rawPrivateKey(key), listen: [] },
     {
       runtime: createRuntime(key),
-      admission: {
-        present: () => ({ certificates: [certificate] }),
-        check: () => ({ untilMs: Date.now() + 3_600_000 }),
-      },
+      admission: trustingAdmission(credentialsOf(key, certificate)),
       vo: () => vo.fingerprint,
       log: { debug: nothing, info: nothing, warn: nothing, error: nothing },
     },
