@@ -20,11 +20,12 @@ const CASES = [
  * job's undocumented `terms` and `lineage` are missing if another node answers.
  */
 const NOT_STORED = new Set(['unreached', 'unanswered', 'isComplete', 'lastNumber', 'schema', 'terms', 'lineage'])
+const EXPIRING = new Set(['periodEndsAtMs', 'trashBytes'])
 
 /** Drops what a restart may change. */
-function stored(output: unknown): object {
+function stored(output: unknown, isLate: boolean): object {
   return JSON.parse(JSON.stringify(output), (key, value) => {
-    if (NOT_STORED.has(key)) return undefined
+    if (NOT_STORED.has(key) || (isLate && EXPIRING.has(key))) return undefined
     return key === 'events' ? value.filter(({ type }: { type: string }) => type !== 'taken-over') : value
   })
 }
@@ -46,7 +47,7 @@ describe.skipIf(!canSandbox()).each(CASES)('$title', ({ name, isLate }) => {
     // n3 is behind, so n1 and n3 must agree on n1's log before n2 returns.
     if (isLate)
       await sandbox.shell(`start n1 n3; settle n1 n3; eventually 'roost fs cat plain:/tree/late | cmp - late'
-        eventually 'roost fs put late plain:/meanwhile'; roost run true; start n2`)
+        eventually 'roost fs put late locked:/meanwhile'; roost run true; start n2`)
     else await sandbox.shell('start n1 n2 n3')
     await sandbox.shell('settle n1 n2 n3')
   })
@@ -56,8 +57,8 @@ describe.skipIf(!canSandbox()).each(CASES)('$title', ({ name, isLate }) => {
     test.concurrent(`keeps ${content.name}`, async (context) => {
       for (const [read, before] of Object.entries(recording.contents[content.name]!))
         await context.expect
-          .poll(async () => stored(parseOutput(await sandbox.shell(read))), { message: read, interval: 2_000 })
-          .toMatchObject(stored(before))
+          .poll(async () => stored(parseOutput(await sandbox.shell(read)), isLate), { message: read, interval: 2_000 })
+          .toMatchObject(stored(before, isLate))
     })
 
   test('lists only contents that the tests know', () => {
