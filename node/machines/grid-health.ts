@@ -17,8 +17,7 @@ export interface GridHealthDependencies extends SurveyDependencies {
  * The checks whose details other members may read, by the first word of their name. Other checks can contain paths,
  * settings or the output of the owner's commands, so only their state is shared.
  */
-const PUBLIC_CHECKS =
-  /^(admins?|certificate|clock|listening|membership|peers?|quorum|reach|retiring|versions|volume)\b/
+const PUBLIC_CHECKS = /^(admins?|certificate|clock|listening|membership|peers?|quorum|reach|retiring|versions|volume)\b/
 /** How long an answer to peers is reused, because computing it sends requests to further peers. */
 const REUSE_MS = 2_000
 const ANSWER_MS_MAX = 20_000

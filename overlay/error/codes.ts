@@ -369,7 +369,7 @@ export const ERROR_CODES = {
   RESULTS_UNAVAILABLE: {
     exit: EXIT.failed,
     meaning: "the node that ran the unit is unavailable, and the unit's backup lacks this file or output",
-    hint: 'start that node and try again; to back up more, raise `plugins.aem.resultBackup` on the workers',
+    hint: 'start or upgrade that node and try again; to back up more, raise `plugins.aem.resultBackup` on the workers',
   },
   OUTPUT_ROTATED: {
     exit: EXIT.notFound,

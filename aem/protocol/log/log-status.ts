@@ -1,4 +1,4 @@
-import type { Nodes, PeerId } from '../../../overlay/index.ts'
+import { protocolMismatches, type Nodes, type PeerId } from '../../../overlay/index.ts'
 
 /** One node's view of a job log. `home` is the node at which the log's jobs were submitted. */
 export interface JobLogStatus {
@@ -26,5 +26,7 @@ export function describeUnavailableLog(
     .map(nameOf)
     .toSorted()
   if (replicas.length - down.length >= quorum) return `${needs}; no leader has taken over yet`
+  const [mismatch] = protocolMismatches(replicas.flatMap((id) => nodes.get(id) ?? []))
+  if (mismatch) return `${needs}; ${mismatch.hint}`
   return `${needs}; ${down.length === 1 ? `${down[0]} is` : `${down.slice(0, -1).join(', ')} and ${down.at(-1)} are`} down`
 }

@@ -26,6 +26,8 @@ export interface NodeFacts {
   readonly hasAnswered: boolean
   /** How long ago the node was last seen, if it is away. */
   readonly awayMs?: number
+  /** Set if it is away because it has this other protocol version. */
+  readonly protocol?: number | undefined
   /** The node's capacity report, if it was fetched. */
   readonly report?: CapacityReport
   /** The job's position and estimated start, if it is in this node's queue. */
@@ -94,6 +96,8 @@ export function verdictOf(
   const [first] = failed
   if (first !== undefined) return { ...about, kind: 'condition', text: conditionText(conditions[first]!, node) }
   if (node.denial !== undefined) return { ...about, kind: 'refused', text: node.denial }
+  if (node.protocol !== undefined)
+    return { ...about, kind: 'unreachable', text: 'has another version of roost; see `roost nodes`' }
   if (node.awayMs !== undefined)
     return { ...about, kind: 'unreachable', text: `away, last seen ${spanText(node.awayMs)} ago` }
   if (!node.hasAnswered) return { ...about, kind: 'unreachable', text: UNREACHABLE[node.state] }

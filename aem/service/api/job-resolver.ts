@@ -88,7 +88,7 @@ export class JobResolver {
     return new RoostError('GROUP_UNREACHABLE', `job ${prefix} has no controller: ${reason}`, {
       certain: true,
       data: { hasNoQuorum: stored !== undefined && 2 * needed.filter(isDown).length >= needed.length },
-      hint: 'switch on what is down and try again; if a machine is lost for good, run `roost recover`',
+      hint: 'switch on or upgrade what `roost nodes` does not list as alive; if a machine is lost for good, run `roost recover`',
     })
   }
 

@@ -186,7 +186,8 @@ export function describeOutage(
   if (stored) return describeUnavailableLog({ home: stored.origin, replicas: [...stored.voters] }, grid)
   const node = origin === undefined ? undefined : grid.nodes.get(origin)
   if (!node || node.state === 'alive') return "the job's controller does not answer"
-  return `${node.name} is down, and no other machine has taken over its jobs`
+  const state = node.protocol === undefined ? 'is down' : 'has another version of roost'
+  return `${node.name} ${state}, and no other machine has taken over its jobs`
 }
 
 /** Describes a job by the latest attempt on this node. It has ended only if its controller has accepted every exit. */

@@ -360,9 +360,9 @@ function isMissing(node: NodeInfo): boolean {
 }
 
 function silentOne(node: NodeInfo, clock: Pick<Runtime, 'nowMs' | 'wallMs'>): NodeFacts {
-  const { id, name, state, attributes } = node
+  const { id, name, state, attributes, protocol } = node
   const away = isAway(node) && { awayMs: Math.max(0, clock.wallMs - lastSeenAtMs(node, clock)) }
-  return { id, name, state: state === 'left' ? 'dead' : state, attributes, hasAnswered: false, ...away }
+  return { id, name, state: state === 'left' ? 'dead' : state, attributes, protocol, hasAnswered: false, ...away }
 }
 
 function settled(headline: string, { nodes }: Pick<JobDescription, 'nodes'>): Omit<Why, 'job'> {

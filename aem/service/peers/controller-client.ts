@@ -299,7 +299,8 @@ export class ControllerClient {
     using _timer = setTimeout(() => {
       if (!isGone(this.#host.nodes.get(node)?.state ?? 'alive')) return
       const certain = method === 'GET'
-      down.reject(new RoostError('PEER_UNREACHABLE', `cannot reach ${this.#nameOf(node)}`, { certain }))
+      const reason = this.#host.nodes.get(node)?.protocol === undefined ? '' : ', which has another version of roost'
+      down.reject(new RoostError('PEER_UNREACHABLE', `cannot reach ${this.#nameOf(node)}${reason}`, { certain }))
       // The caller has been told that the request failed, so a late outcome is of no use.
       request.then((response) => response.body?.cancel()).catch(() => {})
     }, DOWN_MS)

@@ -20,7 +20,9 @@ export async function recover(session: Session, [volume]: readonly string[], fla
   const { groups, setAside, warnings } = report
   output.document(report)
   for (const group of groups) printGroup(session, group)
-  if (groups.length === 0)
+  if (groups.length === 0 && warnings.length > 0)
+    output.line('nothing to recover: the machines that were not examined are up, and may have the missing votes')
+  else if (groups.length === 0)
     output.line(`nothing to recover: ${volume ?? 'every job log and volume on the reachable machines'} has a quorum`)
   for (const { title } of setAside) output.line(`${title}: this machine has set aside changes that a recovery left out`)
   if (setAside.length > 0)

@@ -4,11 +4,11 @@ import { measureProcessors } from '../../../node/measure/static.ts'
 import { evaluate, parseExpression, scopeOf } from '../../../overlay/index.ts'
 
 test.each([
-  ['arm64', [true, false, false, true]],
-  ['arm', [false, true, false, true]],
-  ['amd64', [false, false, true, false]],
-])('an %s image is matched to 64-bit Arm, 32-bit Arm, x86-64 and older Arm nodes', (image, expected) => {
-  const nodes = [...(['arm64', 'arm', 'x64'] as const).map(measureProcessors), { Arch: 'arm' }]
+  ['arm64', [true, false, false]],
+  ['arm', [false, true, false]],
+  ['amd64', [false, false, true]],
+])('an %s image is matched to 64-bit Arm, 32-bit Arm and x86-64 nodes', (image, expected) => {
+  const nodes = (['arm64', 'arm', 'x64'] as const).map(measureProcessors)
   const condition = parseExpression(architectureCondition([image]))
   expect(nodes.map((node) => evaluate(condition, { my: scopeOf(node) }))).toEqual(expected)
 })

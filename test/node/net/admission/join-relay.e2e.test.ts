@@ -1,10 +1,10 @@
 import type { Libp2p, Stream } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { PeerVersions } from '../../../../node/net/admission/protocol-version.ts'
 import { Counters } from '../../../../node/net/base/counters.ts'
 import { Gate } from '../../../../node/net/admission/gate.ts'
 import { RELAYED_JOINS_COUNT_MAX, JoinRelay } from '../../../../node/net/admission/join-relay.ts'
-import { Versions } from '../../../../node/net/base/versions.ts'
 import { MemoryLog, until, passwordAdmission } from '../grid.ts'
 import { makeOutsider } from '../outsider.ts'
 
@@ -24,7 +24,7 @@ beforeAll(async () => {
     log,
     counters,
     admission: passwordAdmission('friend'),
-    versions: new Versions({ nowMs: () => 0, onMismatch: () => {} }),
+    versions: new PeerVersions(() => 0, new MemoryLog()),
   })
   await gate.attach(relay)
   const joinRelay = new JoinRelay(gate, counters)

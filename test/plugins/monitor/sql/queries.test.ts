@@ -97,13 +97,13 @@ describe('faults', () => {
     expect(await grid.query(COUNTS)).toMatchObject({ rows: [[3_000, 3]], isComplete: true })
   })
 
-  test('dead and older nodes are named', async () => {
+  test('dead nodes and those without the plugin are named', async () => {
     const grid = threeNodes()
     grid.states.set('n1', 'dead')
     grid.link = (to, _, deliver) => (to === 'n2' ? Promise.reject(new RoostError('PROTOCOL_UNKNOWN', '')) : deliver())
     expect((await grid.query(COUNTS)).unreached).toMatchObject([
       { reason: 'it is down' },
-      { reason: expect.stringContaining('older version') },
+      { reason: 'the plugin does not run there' },
     ])
     await expect(grid.query('SELECT * FROM runs')).rejects.toThrow('no such table: runs, unless it is at n1, n2')
   })
