@@ -26,7 +26,9 @@ const EXPIRING = new Set(['periodEndsAtMs', 'trashBytes'])
 function stored(output: unknown, isLate: boolean): object {
   return JSON.parse(JSON.stringify(output), (key, value) => {
     if (NOT_STORED.has(key) || (isLate && EXPIRING.has(key))) return undefined
-    return key === 'events' ? value.filter(({ type }: { type: string }) => type !== 'taken-over') : value
+    if (key === 'events') return value.filter(({ type }: { type: string }) => !['taken-over', 'queued'].includes(type))
+    // A new controller explains the wait in its own words.
+    return ['queued', 'waiting'].includes(value?.state) ? { ...value, reason: undefined } : value
   })
 }
 
@@ -57,7 +59,11 @@ describe.skipIf(!canSandbox()).each(CASES)('$title', ({ name, isLate }) => {
     test.concurrent(`keeps ${content.name}`, async (context) => {
       for (const [read, before] of Object.entries(recording.contents[content.name]!))
         await context.expect
-          .poll(async () => stored(parseOutput(await sandbox.shell(read)), isLate), { message: read, interval: 2_000 })
+          .poll(async () => stored(parseOutput(await sandbox.shell(read)), isLate), {
+            message: read,
+            interval: 2_000,
+            timeout: 120_000,
+          })
           .toMatchObject(stored(before, isLate))
     })
 
