@@ -19,7 +19,16 @@ const CASES = [
  * Fields that describe the moment or the program: n3 was down during the recording, a policy's schema may grow, and a
  * job's undocumented `terms` and `lineage` are missing if another node answers.
  */
-const NOT_STORED = new Set(['unreached', 'unanswered', 'isComplete', 'lastNumber', 'schema', 'terms', 'lineage'])
+const NOT_STORED = new Set([
+  'unreached',
+  'unanswered',
+  'isComplete',
+  'copies',
+  'lastNumber',
+  'schema',
+  'terms',
+  'lineage',
+])
 const EXPIRING = new Set(['periodEndsAtMs', 'trashBytes'])
 
 /** Drops what a restart may change. */
