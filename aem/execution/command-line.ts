@@ -8,7 +8,12 @@ type Run = UnitOrder['run']
 const HOST_BASH = '/bin/bash'
 
 /** Returns what a unit runs, such that sh gets no code that was written for bash. */
-export function runOf({ run, container }: Pick<UnitOrder, 'run' | 'container'>): Run {
+export function runOf({
+  run,
+  container,
+  hasFormerDefaults,
+}: Pick<UnitOrder, 'run' | 'container' | 'hasFormerDefaults'>): Run {
+  if (hasFormerDefaults) return typeof run === 'string' ? ['/bin/sh', '-c', run] : run
   if (typeof run === 'string') return run
   // A file of the job may be a script without `#!`. Bash runs that itself, whereas execvp(3) gives it to sh.
   const mayBeScript = /^[^/-][^/]*\//.test(run[0] ?? '') && container === undefined && existsSync(HOST_BASH)

@@ -35,9 +35,10 @@ export function withLeftoverSettings(script: string): string {
  * Returns whether a unit's leftover processes are no failure. The job may say so, or roost itself leaves some: the servers
  * of steps, or what a checkpoint has stopped.
  */
-export function leavesHelpers({ background, tasks, index, count, checkpoint }: UnitOrder): boolean {
+export function leavesHelpers({ background, hasFormerDefaults, tasks, index, count, checkpoint }: UnitOrder): boolean {
   return (
     background === 'kill' ||
+    hasFormerDefaults === true ||
     (tasks !== undefined && index > 0) ||
     (checkpoint !== undefined && (count > 1 || checkpoint.tool !== undefined))
   )

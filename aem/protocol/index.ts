@@ -125,6 +125,7 @@ export {
   provesClaim,
   volumeClaimName,
   SERVE_ACTION,
+  SUBMISSION_FORMAT,
   SUBMIT_ACTION,
   usageRecord,
   ownsJobsOf,

@@ -6,6 +6,7 @@ import { metricsOf } from '../../bench/support/grid.ts'
 import type { Plain } from '../../overlay/index.ts'
 import type { CommandContext, Fetch } from '../../overlay/contract/index.ts'
 import { encodeStatement } from '../../aem/client/statement.ts'
+import { SUBMISSION_FORMAT } from '../../aem/protocol/index.ts'
 import { createOutput } from '../../node/cli/output.ts'
 import { keyringOf, signAsUser, socketFetch } from '../../node/client/index.ts'
 import { SOCKET_NAME } from '../../node/data/index.ts'
@@ -141,7 +142,7 @@ export class LiveGrid {
     const { id: controller } = await this.status(number)
     const statement = await signAsUser(join(this.dir, 'user'), fetch, {
       action: 'job.submit',
-      body: { controller, description, inputs: [] },
+      body: { format: SUBMISSION_FORMAT, controller, description, inputs: [] },
     })
     const form = new FormData()
     form.set('statement', new Blob([encodeStatement(statement)]))

@@ -2,6 +2,7 @@ import { request } from 'node:http'
 import { createInterface } from 'node:readline'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { SUBMISSION_FORMAT } from '../../aem/protocol/index.ts'
 import { requestInvite, socketFetch } from '../../node/client/index.ts'
 import { SOCKET_NAME } from '../../node/data/index.ts'
 import { signStatement, type User } from '../../node/keys/index.ts'
@@ -205,7 +206,7 @@ class WatchedJobs {
   async #submit(user: User, fingerprint: string): Promise<WatchedJob> {
     const controller = this.#member()
     const description = { name: 'watched', run: ['sleep', String(SLEEP_S_MIN + this.#rng.below(4))] }
-    const body = { controller: controller.id, description, inputs: [] }
+    const body = { format: SUBMISSION_FORMAT, controller: controller.id, description, inputs: [] }
     const { body: form, headers } = await submissionForm(
       await signStatement(user, fingerprint, { action: 'job.submit', body }),
     )

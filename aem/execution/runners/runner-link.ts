@@ -42,10 +42,11 @@ export class RunnerLink {
   }
 
   /** Commits the runner to an element. Its number is at both ends, so that a torn request counts as none. */
-  request({ run, env, jobId, unitId, array }: UnitOrder, takeover: Takeover): void {
+  request(order: UnitOrder, takeover: Takeover): void {
+    const { env, jobId, unitId, array } = order
     const item = Object.entries(env).filter(([name]) => name.startsWith('ROOST_ITEM'))
     const variables = [...item, ['ROOST_JOB', jobId], ['ROOST_UNIT', unitId], ['ROOST_ARRAY_INDEX', array?.index]]
-    const command = hostArgumentsOf(runOf({ run }))
+    const command = hostArgumentsOf(runOf(order))
     const words = [JSON.stringify(takeover), variables.length, ...variables.map((pair) => pair.join('=')), ...command]
     const framed = Buffer.from(`${' '.repeat(8)}${words.join('\0')}${' '.repeat(4)}`)
     framed.writeUInt32BE(++this.#number, 0)

@@ -141,7 +141,7 @@ class Tools {
       shell,
       signals: SIGNALS,
       polls: batch ?? '',
-      kills_background: order.background ?? '',
+      kills_background: order.hasFormerDefaults ? 'kill' : (order.background ?? ''),
       secrets: Object.keys(secrets?.variables ?? {}).join(' '),
     }
     this.write('library.sh', [

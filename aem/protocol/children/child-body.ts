@@ -9,7 +9,7 @@ import {
   type JobDescription,
   type JobFields,
 } from '../jobspec/index.ts'
-import { commitOf, inputFiles, type JobView, type Lineage, type Submission } from '../model/index.ts'
+import { commitOf, inputFiles, SUBMISSION_FORMAT, type JobView, type Lineage, type Submission } from '../model/index.ts'
 import { childDenied, grantBodyOf, requireWithinGrant } from './grant.ts'
 
 const requestedBody = shape.record({
@@ -75,6 +75,7 @@ export function childBodyOf(
   const submitsJobs = child.children !== undefined || (child.tasks !== undefined && child.array === undefined)
   const isRestored = parent.checkpoint !== undefined && Boolean(checkpoints?.kept.length)
   return {
+    format: SUBMISSION_FORMAT,
     controller,
     description,
     lineage: { submitter: id, attempt, node, isRestored, hasKey: key !== undefined, submitsJobs } satisfies Lineage,

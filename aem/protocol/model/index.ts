@@ -91,6 +91,7 @@ export {
   orderOf,
   ownsJobsOf,
   serviceGrantOf,
+  SUBMISSION_FORMAT,
   SUBMIT_ACTION,
   usesUnallocatedGpus,
   type CheckedStatement,

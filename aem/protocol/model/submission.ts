@@ -38,10 +38,12 @@ import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
 import { SERVE_ACTION } from './copy-permit.ts'
 
 /**
- * The signed action that submits a job. Its body is `{ controller, description, inputs, key?, loans? }`, with the
- * description as the user wrote it.
+ * The signed action that submits a job. Its body is `{ format, controller, description, inputs, key?, loans? }`, with
+ * the description as the user wrote it.
  */
 export const SUBMIT_ACTION = 'job.submit'
+/** The `format` in the body of today's submissions. Those that were signed before 0.5 have none. */
+export const SUBMISSION_FORMAT = 7
 
 /** The body of a verified request, and the key id of its signer. */
 export interface CheckedStatement {
@@ -76,6 +78,8 @@ export interface Submission {
   readonly description: JobDescription
   /** Set if the description's `cores` is 1 because the user wrote that, and not by default. */
   readonly requestsOneCore?: boolean
+  /** See `UnitOrder`. */
+  readonly hasFormerDefaults?: boolean
   readonly inputs: readonly InputFile[]
   /** The idempotency key. Submitting again with the same key returns this job. */
   readonly key?: string
@@ -103,6 +107,7 @@ export function serviceGrantOf(body: unknown): NonNullable<Plain> | undefined {
 const KEY_CHARS_MAX = 200
 
 const submissionBody = shape.record({
+  format: shape.optional(shape.integer()),
   controller: shape.peerId,
   description: (value: unknown) => value,
   inputs: inputFiles,
@@ -117,7 +122,7 @@ const submissionBody = shape.record({
  * because only signed files may be staged.
  */
 export function readSubmission(value: unknown): Submission {
-  const { controller, description: raw, inputs, key, loans } = submissionBody(value, 'submission')
+  const { format, controller, description: raw, inputs, key, loans } = submissionBody(value, 'submission')
   const description = readDescription(raw)
   const unresolved = description.after?.findIndex(({ job }) => !isJobId(job) && !parseElementId(job)) ?? -1
   if (unresolved !== -1) throw malformedJob(['after', unresolved], 'expected a full job id')
@@ -159,6 +164,7 @@ export function readSubmission(value: unknown): Submission {
     controller,
     description,
     ...(requestsOneCore && { requestsOneCore }),
+    ...(format === undefined && { hasFormerDefaults: true }),
     inputs,
     ...(key !== undefined && { key }),
     ...(grant ? { grant } : {}),
@@ -203,6 +209,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     env: description.env,
     cores: description.cores,
     ...(submission.requestsOneCore && { requestsOneCore: true }),
+    ...(submission.hasFormerDefaults && { hasFormerDefaults: true }),
     ...(memoryBytes > 0 && { memoryBytes }),
     ...(description.gpus && { gpus: description.gpus }),
     ...(description.exclusive && { exclusive: true }),

@@ -103,6 +103,8 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly cores: number
   /** Set if `cores` is 1 because the job says so, and not by default. */
   readonly requestsOneCore?: boolean
+  /** Set for a job that was signed before 0.5. Its command line is for sh, and may leave processes behind. */
+  readonly hasFormerDefaults?: boolean
   readonly memoryBytes?: number
   readonly gpus?: GpuRequest
   /** Whether the unit has the whole node. The worker then sets `cores` to all that the node offers. */
@@ -284,6 +286,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   exclusive: shape.optional(shape.boolean),
   devices: shape.optional(unitGpus),
   requestsOneCore: shape.optional(shape.boolean),
+  hasFormerDefaults: shape.optional(shape.boolean),
   seesGpus: shape.optional(shape.boolean),
   priority: shape.optional(shape.integer(-PRIORITY_MAX, PRIORITY_MAX)),
   limits: shape.record({
