@@ -61,7 +61,7 @@ export async function checkRecovery(parts: RecoveryDependencies): Promise<Plugin
 function checkSoleVoters(survey: GridSurvey): PluginCheck[] {
   const found = survey.quorums.flatMap(({ group, hasQuorum, voters, best }) => {
     if (!hasQuorum || voters.length !== 1 || !best?.learners.length) return []
-    const upCount = best.learners.filter((peer) => survey.isUp(peer)).length
+    const upCount = best.learners.filter((peer) => survey.reports.has(peer)).length
     return { title: survey.titleOf(group), check: describeSoleVoter(survey.namesOf(voters).join(), upCount) }
   })
   const byDetail = Map.groupBy(found, ({ check }) => check.detail)

@@ -57,8 +57,14 @@ export class OtherVersions implements Pick<Nodes, 'get' | 'list'> {
     return [...up, ...this.#parts.remembered.list().filter(({ id }) => !up.some((node) => node.id === id))]
   }
 
+  /** Names the machines that have another version, including clients. */
   mismatches(): RoostError[] {
-    return protocolMismatches(this.#listUp().filter(({ id }) => !this.#parts.network.isConnected(id)))
+    const { network, roster } = this.#parts
+    const clients = network.otherVersions.list().flatMap((id) => {
+      const { isClient, name = id } = roster.view.nodes.get(id) ?? {}
+      return isClient && !roster.view.isGone(id) ? { id, name, protocol: network.otherVersions.of(id) } : []
+    })
+    return protocolMismatches([...this.#listUp(), ...clients].filter(({ id }) => !network.isConnected(id)))
   }
 
   #listUp(): NodeInfo[] {
