@@ -62,7 +62,9 @@ async function pour(stream: Stream, bytes: (index: number) => Uint8Array, count:
 }
 
 async function doctor(): Promise<{ name: string; state: string; detail: string }[]> {
-  return (await daemon.ask('/doctor')).body.checks
+  const { checks } = (await daemon.ask('/doctor')).body
+  // That check lists every member that is not connected, for whatever reason.
+  return checks.filter(({ name }: { name: string }) => name !== 'peers')
 }
 
 /** Expects the daemon to ban the peer, give the reason and count the ban. */
