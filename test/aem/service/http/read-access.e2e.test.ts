@@ -25,6 +25,8 @@ let id: string
 
 beforeEach(async () => {
   const grid = new Grid()
+  // Without backups, results come from the worker itself.
+  grid.settings = { resultStore: 0 }
   nodes = [await grid.add(0), await grid.add(1)]
   owner = terminalAt(nodes[0]!)
   const directory = temporaryDirectory()
