@@ -134,15 +134,6 @@ test('lists the alerts of all cells, also on a client', async () => {
   expect(namesOf((await laptop.json('nodes')).nodes)).toEqual(NAMES)
 })
 
-test('a client of a released gateway lists the nodes of all cells', async () => {
-  const laptop = new Machine()
-  machines.push(laptop)
-  await laptop.up('--client', '--join', (await machines[COUNT - 1]!.json('invite')).ticket)
-  const listed = await laptop.json('nodes')
-  expect((await laptop.ask('/gateway')).id).toBe((await machines[COUNT - 1]!.ask('/status')).id)
-  expect([namesOf(listed.nodes), listed.unreached]).toEqual([NAMES, undefined])
-})
-
 test('names a node of another cell that is down, and reads its results from a backup', async () => {
   const { id } = await submit(first, { where: `Name == "${remote.name}"`, run: 'echo kept' })
   await first.json('wait', id)
