@@ -1,5 +1,6 @@
 // @module-tag slow
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Neighbours } from '../../../sim/files/neighbours.ts'
 import { outlineOf, textOf, valuesOf, type Values } from '../../../sim/report/index.ts'
 import { SECTIONS } from '../../../sim/report/labels/lookup.ts'
 import { SCENARIOS } from '../../../sim/scenario/index.ts'
@@ -99,7 +100,7 @@ const PAIRS: [string, SimulateOptions, SimulateOptions, { rise?: string[]; fall?
     'files',
     { nodes: 5, cycles: 2, faults: 0 },
     { faults: 0.5, latency: 'uniform:20-80', loss: 0.1 },
-    { fall: ['files.answered'], rise: ['files.repairedMs', 'files.replacedMs'] },
+    { fall: ['files.answered'], rise: ['files.repairedMs'] },
   ],
   [
     'jobs',
@@ -136,8 +137,26 @@ test.each(PAIRS)('%s %o gets worse with %o', async (name, easy, change, { rise =
   for (const path of fall) expect.soft(figureOf(bad, path), path).toBeLessThan(0.95 * figureOf(good, path))
 })
 
+// The grace period makes up most of this time, so no setting of the network moves it by more than seeds do.
+test('files.replacedMs gets worse if a death is noticed late', async () => {
+  const lateMs = 10 * 60_000
+  const run = async () => {
+    const { sections } = await simulate('files', { nodes: 5, cycles: 2, faults: 0 })
+    return figureOf(valuesOf(sections), 'files.replacedMs')
+  }
+  const good = await run()
+  const { get } = Neighbours.prototype
+  const spy = vi.spyOn(Neighbours.prototype, 'get').mockImplementation(function (this: Neighbours, id) {
+    const node = get.call(this, id)
+    return node?.state === 'dead' ? { ...node, sinceMs: node.sinceMs + lateMs } : node
+  })
+  onTestFinished(() => spy.mockRestore())
+  expect(await run()).toBeGreaterThan(good + lateMs / 2)
+})
+
 test('every headline measure has a run in which it comes out bad', () => {
   const tested = new Set(PAIRS.flatMap(([, , , { rise = [], fall = [] }]) => [...rise, ...fall]))
+  tested.add('files.replacedMs')
   const headlines = [...SECTIONS.values()].flatMap((style) => style.headlines ?? [])
   expect(headlines.filter((path) => !tested.has(path) && !TESTED_ELSEWHERE.test(path))).toEqual([])
 })
