@@ -3,7 +3,7 @@ import type { Server } from 'node:http'
 
 /**
  * A stamp is a file beside a daemon's socket that names the daemon's version, so that a command need not ask for it. It
- * also identifies the socket's file, which every daemon creates anew, so it says nothing about a later daemon.
+ * also identifies the socket file. Each daemon creates a new one, so an old stamp never matches a later daemon.
  */
 
 /** Stamps the socket of a listening server, until that closes. */
