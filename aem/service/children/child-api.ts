@@ -39,7 +39,7 @@ import {
   type JobList,
   type Submitted,
 } from '../http/index.ts'
-import { relayedHeaders, STATUS_HEADER } from './parent-socket.ts'
+import { bodyIn, relayedHeaders, STATUS_HEADER } from './parent-socket.ts'
 
 /** The routes below `/jobs/{id}` that read a child. */
 const READS =
@@ -54,7 +54,10 @@ interface Dependencies extends SubmitDependencies, Pick<ApiDependencies, 'remote
 
 /** A request from a unit that the log shows as running on `node`. */
 interface Call extends Family {
+  readonly unitId: UnitId
   readonly node: PeerId
+  /** The member who signed the parent's submission. */
+  readonly owner: string
   /** The parent's submission. */
   readonly submission: Submission
   /** The submission with the grant. */
@@ -79,16 +82,39 @@ export class ChildApi {
     { unitId, node, method, path }: { unitId: UnitId; node: PeerId; method: string; path: string },
     request: Request,
   ): Promise<Response> {
-    const { agent, host } = this.#dependencies
+    const { agent } = this.#dependencies
     const family = agent.familyOf(unitId, node)
     const { owner, submission } = agent.verify(family.parent.statement)
     const url = new URL(`http://roost${path}`)
     const granted = family.root === family.parent ? submission : agent.verify(family.root.statement).submission
-    const call: Call = { ...family, node, submission, granted, method, url, request }
+    const call: Call = { ...family, unitId, node, owner, submission, granted, method, url, request }
+    try {
+      const response = await this.#route(call)
+      if (!response.ok) this.#requireControl(call)
+      return response
+    } catch (thrown) {
+      this.#requireControl(call)
+      throw thrown
+    }
+  }
+
+  /**
+   * Throws `CONTROLLER_SUPERSEDED` if the leadership under which a request began has ended. Its failure is then not
+   * final, and the unit's node repeats it at the next controller.
+   */
+  #requireControl({ unitId, node, leadership, parent }: Call): void {
+    const { epoch, isInterim } = this.#dependencies.agent.familyOf(unitId, node).leadership
+    if (epoch !== leadership.epoch || isInterim !== leadership.isInterim)
+      throw new RoostError('CONTROLLER_SUPERSEDED', `control of job ${parent.id} moved during the request`)
+  }
+
+  async #route(call: Call): Promise<Response> {
+    const { host } = this.#dependencies
+    const { method, url } = call
     switch (`${method} ${url.pathname}`) {
       case 'POST /jobs':
         // The signature of a member whose jobs are draining is still valid.
-        if (host.trust.removed?.().has(owner))
+        if (host.trust.removed?.().has(call.owner))
           throw new RoostError('DENIED', "the job's owner may no longer use the grid")
         return Response.json(await this.#submit(call))
       case 'GET /jobs':
@@ -96,9 +122,6 @@ export class ChildApi {
       case 'POST /folders/missing':
       case 'POST /folders/chunks':
         return this.#receiveFolder(call)
-      case 'POST /folders/replicate':
-        // The submission itself copies the folder. It has no signature that could expire meanwhile.
-        return Response.json({ isComplete: true, sentBytes: 0, totalBytes: 0 })
       case 'GET /folders/shared':
         return Response.json(this.#locate(call))
       case 'GET /queues':
@@ -164,7 +187,7 @@ export class ChildApi {
 
   async #receiveFolder(call: Call): Promise<Response> {
     const message = await readChunkMessage(call.request)
-    const { sha256 = '' } = bodyIn(message.statement ?? new Uint8Array())
+    const { sha256 = '' } = bodyIn(decodeStatement(message.statement ?? new Uint8Array()))
     const body = { sha256, controller: call.leadership.origin }
     const statement = encodeStatement(this.#sign(call, SEND_FOLDER_ACTION, body))
     return this.#dispatch(call, { asPeer: true, body: encode({ ...message, statement }) })
@@ -207,7 +230,7 @@ export class ChildApi {
   }
 
   async #perform(call: Call, action: JobAction, jobId: JobId): Promise<Response> {
-    const asked = bodyIn(new Uint8Array(await call.request.arrayBuffer()))
+    const asked = bodyIn(decodeStatement(new Uint8Array(await call.request.arrayBuffer())))
     const reason = `${action === 'cancel' ? 'cancelled ' : ''}by its parent`
     const statement = this.#sign(call, signedNameOf(action), { reason, ...asked, jobId }, [jobId])
     const response = await this.#dispatch(call, { body: encodeStatement(statement) })
@@ -262,11 +285,6 @@ export class ChildApi {
       detail: `parent=${parent.id}`,
     })
   }
-}
-
-/** Returns the body of a job's unsigned request. */
-function bodyIn(bytes: Uint8Array): Record<string, Plain> {
-  return { ...((decodeStatement(bytes) as unknown as SignedStatement).statement.body as Record<string, Plain>) }
 }
 
 /** Resolves an id, a prefix or a job number among a job and its children. */

@@ -1,9 +1,11 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Host } from '../../../overlay/contract/index.ts'
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import type { JobAgent, UnitOrder } from '../../protocol/index.ts'
+import type { Host, SignedStatement } from '../../../overlay/contract/index.ts'
+import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
+import { isSha256, SEND_FOLDER_ACTION } from '../../data/folders/index.ts'
+import { readDescription, type JobAgent, type UnitOrder } from '../../protocol/index.ts'
+import { readChunkMessage, sendSnapshot, type FolderService } from '../folders/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
-import { bodyOf } from '../http/index.ts'
+import { bodyOf, decodeStatement, encodeStatement, readForm } from '../http/index.ts'
 
 /** How long a request waits for a controller. Workflow engines give up on a job at the first error. */
 const CONTROLLER_WAIT_MS = 120_000
@@ -25,9 +27,19 @@ interface Dependencies {
   readonly host: Pick<Host, 'grid' | 'trust'>
   readonly agent: Pick<JobAgent, 'controllerFor'>
   readonly controllers: Pick<ControllerClient, 'ask'>
+  readonly folders: Pick<FolderService, 'store'>
 }
 
-/** Answers the further requests that the socket of a job with `children` takes. Its controller decides what is allowed. */
+/** Sends one request to the controller that was chosen for an attempt. */
+type Ask = (path: string, init: RequestInit) => Promise<Response>
+
+/**
+ * Answers the further requests that the socket of a job with `children` takes. Its controller decides what is allowed.
+ *
+ * Control can move between any two requests, so no request relies on what an earlier one left at a controller. A child's
+ * folder is uploaded to this node, which lasts as long as the parent. It then goes to a controller together with the
+ * submission, which also carries the input files and secrets.
+ */
 export class ParentSocket {
   readonly #dependencies: Dependencies
 
@@ -40,6 +52,10 @@ export class ParentSocket {
     const { grid, trust } = this.#dependencies.host
     const { pathname, search } = new URL(request.url)
     const route = `${request.method} ${pathname}`
+    if (route === 'POST /aem/folders/missing' || route === 'POST /aem/folders/chunks')
+      return this.#receiveFolder(order, request, pathname.endsWith('/missing'))
+    // The submission itself copies the folder. It has no signature that could expire meanwhile.
+    if (route === 'POST /aem/folders/replicate') return Response.json({ isComplete: true, sentBytes: 0, totalBytes: 0 })
     if (/^\/aem\/(jobs|folders|offers|limits|mappings|queues|why)(\/|$)/.test(pathname))
       return this.#forward(order, pathname.slice('/aem'.length) + search, request)
     if (route === 'GET /nodes')
@@ -57,12 +73,32 @@ export class ParentSocket {
     return undefined
   }
 
+  async #receiveFolder({ owner }: UnitOrder, request: Request, listsMissing: boolean): Promise<Response> {
+    const { store } = this.#dependencies.folders
+    const { statement = new Uint8Array(), chunks } = await readChunkMessage(request)
+    const { sha256 } = bodyIn(decodeStatement(statement))
+    if (!isSha256(sha256)) throw new RoostError('MESSAGE_MALFORMED', 'the request does not name a snapshot')
+    await store.write({ owner, sha256 }, chunks)
+    return Response.json(listsMissing ? await store.missing({ owner, sha256 }) : {})
+  }
+
+  /** Gives a controller the folder that a submission names. If it was not uploaded here, the controller may have it. */
+  async #sendFolderOf({ owner }: UnitOrder, submission: RequestInit, ask: Ask): Promise<void> {
+    const { store } = this.#dependencies.folders
+    const { statement } = await readForm(new Request('http://roost', submission))
+    const { sha256 } = readDescription(bodyIn(statement)['description']).stage.snapshot ?? {}
+    if (!isSha256(sha256) || (await store.missing({ owner, sha256 })).chunks.length > 0) return
+    const unsigned = statement as unknown as SignedStatement
+    const request = { ...unsigned, statement: { ...unsigned.statement, action: SEND_FOLDER_ACTION, body: { sha256 } } }
+    await sendSnapshot({ store, name: { owner, sha256 } }, encodeStatement(request), ask)
+  }
+
   async #forward(order: UnitOrder, path: string, request: Request): Promise<Response> {
     const { agent, controllers } = this.#dependencies
-    const url = `/units/${order.unitId}/children?${new URLSearchParams({ method: request.method, path })}`
+    const { method } = request
+    const isSubmission = method === 'POST' && new URL(request.url).pathname === '/aem/jobs'
     const init = { method: 'POST', headers: relayedHeaders(request), body: await readBody(request) }
-    const untilMs = performance.now() + CONTROLLER_WAIT_MS
-    for (;;) {
+    for (let untilMs: number | undefined; ;) {
       const controller = agent.controllerFor(order)
       // A controller that has fallen asleep neither answers nor closes the connection.
       const replaced = new AbortController()
@@ -72,7 +108,12 @@ export class ParentSocket {
       let following: Promise<void> | undefined
       try {
         const signal = AbortSignal.any([request.signal, replaced.signal])
-        const response = await controllers.ask(controller, url, { ...init, signal })
+        const ask: Ask = (route, content) => {
+          const url = `/units/${order.unitId}/children?${new URLSearchParams({ method, path: route })}`
+          return controllers.ask(controller, url, { ...content, signal })
+        }
+        if (isSubmission) await this.#sendFolderOf(order, init, ask)
+        const response = await ask(path, init)
         const status = Number(response.headers.get(STATUS_HEADER) ?? response.status)
         const head = { status, headers: relayedHeaders(response) }
         if (!path.includes('follow=true')) return new Response(response.body, head)
@@ -81,6 +122,8 @@ export class ParentSocket {
         following = bodyOf(response).pipeTo(writable, { signal })
         return new Response(readable, head)
       } catch (thrown) {
+        // The time counts from the first failure, because sending a folder can take much longer.
+        untilMs ??= performance.now() + CONTROLLER_WAIT_MS
         const isRetryable = RETRYABLE_CODES.has(asRoostError(thrown).code)
         if (!isRetryable || request.signal.aborted || performance.now() > untilMs) throw thrown
       } finally {
@@ -96,6 +139,11 @@ export const STATUS_HEADER = 'roost-child-status'
 
 export function relayedHeaders({ headers }: Request | Response): Record<string, string> {
   return Object.fromEntries([...headers].filter(([name]) => HEADERS.includes(name)))
+}
+
+/** Returns the body of a job's unsigned request. */
+export function bodyIn(request: Plain): Record<string, Plain> {
+  return { ...((request as unknown as SignedStatement).statement.body as Record<string, Plain>) }
 }
 
 async function readBody({ body }: Request): Promise<Uint8Array<ArrayBuffer>> {

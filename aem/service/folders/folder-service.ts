@@ -59,10 +59,10 @@ interface Dependencies extends PrefetchDependencies {
 export class FolderService implements FolderAccess {
   readonly shared: SharedFileSystems
   readonly bytesMax: number
+  readonly store: FolderStore
   readonly relay: SnapshotRelay
   readonly prefetch: FolderPrefetch
   readonly #dependencies: Dependencies
-  readonly #store: FolderStore
   readonly #results: ResultChunks
   readonly #fetcher: FolderFetcher
   readonly #replication: FolderReplication
@@ -80,7 +80,7 @@ export class FolderService implements FolderAccess {
     const { host, controllers, view, bytesMax, shared } = (this.#dependencies = dependencies)
     this.bytesMax = bytesMax
     this.shared = shared
-    this.#store = new FolderStore(join(host.dataDir, 'folders'), {
+    this.store = new FolderStore(join(host.dataDir, 'folders'), {
       bytesMax,
       isUnfinished: (jobId) => !isFinal(view(jobId)?.state ?? 'done'),
       wallMs: () => host.runtime.wallMs,
@@ -88,8 +88,8 @@ export class FolderService implements FolderAccess {
     const relay = (this.relay = new SnapshotRelay(host))
     this.prefetch = new FolderPrefetch(dependencies)
     this.#choice = new ReplicaChoice(host)
-    this.#results = new ResultChunks(this.#store, host.log)
-    this.#fetcher = new FolderFetcher(this.#store, controllers, relay, this.#results)
+    this.#results = new ResultChunks(this.store, host.log)
+    this.#fetcher = new FolderFetcher(this.store, controllers, relay, this.#results)
     this.#replication = new FolderReplication({
       controllers,
       relay,
@@ -109,8 +109,8 @@ export class FolderService implements FolderAccess {
   /** Tells a sender which chunks to send next. */
   async missing(request: Request, caller: Caller): Promise<Missing> {
     const { permit, chunks } = await this.#authorize(request, caller)
-    await this.#store.write(permit, chunks)
-    if (permit.jobId !== undefined) this.#store.touch(permit, permit.jobId)
+    await this.store.write(permit, chunks)
+    if (permit.jobId !== undefined) this.store.touch(permit, permit.jobId)
     const missing = await this.#results.missing(permit)
     this.#fetcher.setArriving(permit, missing.chunks.length > 0)
     const isUpload = permit.jobId === undefined && permit.origin === this.#dependencies.host.self
@@ -124,7 +124,7 @@ export class FolderService implements FolderAccess {
     const { log } = this.#dependencies.host
     const isFirst = this.#announced.delete(snapshotKey(permit))
     if (isFirst) this.#startChain(permit).catch((error: unknown) => log.debug({ error }, 'failed to prefetch a folder'))
-    await this.#store.write(permit, chunks)
+    await this.store.write(permit, chunks)
     chunks.forEach(free)
   }
 
@@ -138,7 +138,7 @@ export class FolderService implements FolderAccess {
     const replicas = logGroups().replicasOf(host.self)
     const workers = permit.job === undefined ? [] : await this.prefetch.chooseWorkers(plannedJobOf(permit), replicas)
     const others = replicas.filter((node) => node !== host.self)
-    offer(this.#choice.choose(permit, await this.#store.manifest(permit), others, workers))
+    offer(this.#choice.choose(permit, await this.store.manifest(permit), others, workers))
     offer(workers)
   }
 
@@ -146,7 +146,7 @@ export class FolderService implements FolderAccess {
   async #copy(permit: Permit, replicas: readonly PeerId[]): Promise<void> {
     const others = replicas.filter((node) => node !== this.#dependencies.host.self)
     const workers = permit.job === undefined ? [] : this.prefetch.workersOf(plannedJobOf(permit))
-    const chosen = this.#choice.choose(permit, await this.#store.manifest(permit), others, workers)
+    const chosen = this.#choice.choose(permit, await this.store.manifest(permit), others, workers)
     await this.#replication.copy(permit, others, chosen)
   }
 
@@ -167,8 +167,8 @@ export class FolderService implements FolderAccess {
       bytesMax = job.description.stage.snapshot?.bytes ?? 0
     }
     this.#usedAtMs = performance.now()
-    if (permit.jobId !== undefined) this.#store.touch(permit, permit.jobId)
-    await this.#store.write(permit, chunks)
+    if (permit.jobId !== undefined) this.store.touch(permit, permit.jobId)
+    await this.store.write(permit, chunks)
     const onProgress = ({ totalBytes }: TransferProgress): void => {
       if (totalBytes > bytesMax) throw new RoostError('MESSAGE_TOO_LARGE', 'the folder is larger than announced')
     }
@@ -195,9 +195,9 @@ export class FolderService implements FolderAccess {
   /** Makes sure that a majority of this node and `replicas` keeps a job's snapshot until the job ends. */
   async keep(statement: NonNullable<Plain>, replicas: readonly PeerId[]): Promise<void> {
     const permit = verifyPermit(statement, this.#dependencies)
-    this.#store.touch(permit, permit.jobId)
+    this.store.touch(permit, permit.jobId)
     await this.#requireStored(permit)
-    const { version } = await this.#store.manifest(permit)
+    const { version } = await this.store.manifest(permit)
     if (version > (permit.version ?? 1))
       throw malformedJob(['stage', 'snapshot'], `add \`version: ${version}\`, which is the version of its manifest`)
     await this.#copy(permit, replicas)
@@ -212,7 +212,7 @@ export class FolderService implements FolderAccess {
       .replicasOf(origin)
       .filter((node) => node !== host.self && host.nodes.get(node)?.state === 'alive')
     if (jobId !== undefined && sources.length > 0) {
-      this.#store.touch(permit, jobId)
+      this.store.touch(permit, jobId)
       await this.#fetcher.fetch(permit, { jobId, sources, signal: this.#stopping.signal, onProgress: () => {} })
     }
     await this.keep(statement, replicas)
@@ -236,7 +236,7 @@ export class FolderService implements FolderAccess {
   /** Opens the large files of a snapshot, if they can be read here. */
   async inputsOf(owner: string, snapshot: Snapshot | undefined): Promise<InputChunks | undefined> {
     if (!snapshot || snapshot.bytes <= UNCUT_BYTES_MAX) return undefined
-    return openInputChunks(this.#store, { owner, sha256: snapshot.sha256 }).catch(() => undefined)
+    return openInputChunks(this.store, { owner, sha256: snapshot.sha256 }).catch(() => undefined)
   }
 
   /** Opens the large files of a job that this node controls or replicates, if the caller is allowed to use them. */
@@ -269,12 +269,12 @@ export class FolderService implements FolderAccess {
     const sources = [controllerOf(controller), controller, ...holders].filter((node) => node !== host.self)
     sources.sort((one, other) => isDown(one) - isDown(other))
     await this.#fetcher.fetch(name, { jobId, sources, ...options })
-    const manifest = await this.#store.manifest(name)
-    const timer = setInterval(() => void this.#store.manifest(name).catch(() => {}), TOUCH_MS).unref()
+    const manifest = await this.store.manifest(name)
+    const timer = setInterval(() => void this.store.manifest(name).catch(() => {}), TOUCH_MS).unref()
     return {
       manifest,
-      read: (chunk) => this.#store.read(name, chunk),
-      clone: (chunk, fd) => this.#store.clone(name, chunk, fd),
+      read: (chunk) => this.store.read(name, chunk),
+      clone: (chunk, fd) => this.store.clone(name, chunk, fd),
       [Symbol.dispose]: () => clearInterval(timer),
     }
   }
@@ -301,7 +301,7 @@ export class FolderService implements FolderAccess {
   }
 
   async #requireStored(permit: Permit): Promise<void> {
-    if ((await this.#store.missing(permit)).chunks.length > 0) throw folderNotStored()
+    if ((await this.store.missing(permit)).chunks.length > 0) throw folderNotStored()
   }
 
   /** Accepts a folder that its owner signed for this node, or one from a replica of its submit node's job log. */
@@ -322,13 +322,13 @@ export class FolderService implements FolderAccess {
 
   /** Removes the folders that no job needs. */
   async clear(): Promise<void> {
-    await this.#store.collectGarbage(0)
+    await this.store.collectGarbage(0)
   }
 
   async #collectGarbage(): Promise<void | 'idle'> {
     const nowMs = performance.now()
     if (nowMs - this.#usedAtMs > 2 * COLLECTION_MS && nowMs - this.#collectedAtMs < IDLE_COLLECTION_MS) return 'idle'
-    await this.#store.collectGarbage()
+    await this.store.collectGarbage()
     this.#collectedAtMs = nowMs
   }
 }

@@ -14,3 +14,4 @@ export {
   type Piece,
   type Reference,
 } from './pieces.ts'
+export { sendSnapshot } from './replication.ts'

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { encode } from 'cborg'
 import { asRoostError, RoostError, shape, type PeerId } from '../../../overlay/index.ts'
-import { NO_PROGRESS, remoteSink, transfer, type TransferProgress } from '../../data/folders/index.ts'
+import { NO_PROGRESS, remoteSink, transfer, type Chunk, type TransferProgress } from '../../data/folders/index.ts'
 import type { JobId } from '../../protocol/index.ts'
 import { LOCAL_COPY, snapshotKey, toMajority, type SnapshotName } from '../../data/store/index.ts'
 import { boundedJson, boundedLines } from '../http/index.ts'
@@ -134,20 +134,9 @@ export class FolderReplication {
 
   async #sendBatches(snapshot: SignedSnapshot, node: PeerId, onProgress: OnProgress): Promise<void> {
     const { controllers, shared, signal: stopping } = this.#dependencies
-    const sink = remoteSink(snapshot.statement, async (path, init) => {
-      const signal = AbortSignal.any([stopping, AbortSignal.timeout(BATCH_MS_MAX)])
-      return boundedJson(await controllers.ask(node, path, { ...init, signal }), REPLY_BYTES_MAX)
-    })
-    const { store } = shared(snapshot)
-    await transfer(
-      (chunks) =>
-        store.readBatch(
-          snapshot,
-          chunks.map(({ sha256 }) => sha256),
-        ),
-      sink,
-      onProgress,
-    )
+    const ask = (path: string, init: RequestInit): Promise<Response> =>
+      controllers.ask(node, path, { ...init, signal: AbortSignal.any([stopping, AbortSignal.timeout(BATCH_MS_MAX)]) })
+    await sendSnapshot(shared(snapshot), snapshot.statement, ask, onProgress)
   }
 
   /** Returns the progress of the copy that is furthest along. */
@@ -157,6 +146,22 @@ export class FolderReplication {
       if (key.startsWith(snapshotKey(name)) && progress.sentBytes >= best.sentBytes) best = progress
     return best
   }
+}
+
+/** Sends a node the chunks of a stored snapshot that it lacks. `ask` calls its folder routes. */
+export async function sendSnapshot(
+  { store, name }: SharedSnapshot,
+  statement: Uint8Array,
+  ask: (path: string, init: RequestInit) => Promise<Response>,
+  onProgress?: OnProgress,
+): Promise<void> {
+  const sink = remoteSink(statement, async (path, init) => boundedJson(await ask(path, init), REPLY_BYTES_MAX))
+  const read = (chunks: readonly Chunk[]): Promise<Uint8Array[]> =>
+    store.readBatch(
+      name,
+      chunks.map(({ sha256 }) => sha256),
+    )
+  await transfer(read, sink, onProgress)
 }
 
 function copyKey(snapshot: SnapshotName, node: PeerId): string {

@@ -93,7 +93,7 @@ function unitServicesOf(
     folders,
     async answerParent(order, request): Promise<Response | undefined> {
       const { ParentSocket } = await import('../children/index.ts')
-      return new ParentSocket({ host, agent, controllers }).answer(order, request)
+      return new ParentSocket({ host, agent, controllers, folders }).answer(order, request)
     },
     modules: new ModuleCatalog(),
     fetchInput: inputReplication.fetch,
