@@ -16,7 +16,7 @@ export class IdempotencyKeys {
     this.#crypto = crypto
   }
 
-  /** Returns the job with this submission's key. Throws `CONFLICT` if its description or inputs differ. */
+  /** Returns the job with this submission's key. Throws `CONFLICT` if it differs, unless both are children. */
   find(job: CheckedStatement): JobId | undefined {
     const found = this.#jobs.get(keyOf(job) ?? '')
     if (found && !this.#digestsOf(job).some((digest) => found.digests.includes(digest)))
@@ -37,8 +37,12 @@ export class IdempotencyKeys {
     for (const [key, job] of this.#jobs) if (job.jobId === jobId) this.#jobs.delete(key)
   }
 
-  /** Returns a digest of the description and inputs, and the fingerprint if the submission has one. */
+  /**
+   * Returns a digest of the description and inputs, and the fingerprint if the submission has one. A child's key names
+   * its parent and alone identifies it, because a parent that starts again seldom has the same files.
+   */
   #digestsOf({ body }: CheckedStatement): string[] {
+    if ((body as { readonly description: { readonly parent?: Plain } }).description.parent) return ['child']
     const { fingerprint } = body as { readonly fingerprint?: string }
     const { description, inputs } = body as { readonly description: Plain; readonly inputs: { name: string }[] }
     // Secrets are salted, so their hash differs with each submission.

@@ -11,6 +11,7 @@ import {
   countersign,
   grantBodyOf,
   isOwnMachine,
+  jobIdOf,
   jobNumberOf,
   jobsReadBy,
   READ_ACTION,
@@ -151,13 +152,25 @@ export class ChildApi {
       isInterim,
     })
     this.#record(call, SUBMIT_ACTION, id)
-    const lacks = await submissions.warningFor(description, verified)
+    const isRepeat = id !== jobIdOf(statement, crypto)
+    const warnings = [
+      isRepeat && this.#differenceFrom(call, id, statement),
+      await submissions.warningFor(description, verified),
+    ]
+    const lacks = warnings.filter(Boolean).join('\n')
     return {
       id,
       copies: logGroups.copiesOf(leadership.origin),
       copiesWanted: logGroups.copiesWanted,
       ...(lacks && { lacks }),
     }
+  }
+
+  /** Returns a warning if the child that a key has returned differs from the one that was submitted again. */
+  #differenceFrom({ unitId, node }: Call, id: JobId, repeat: Plain): string | undefined {
+    const first = this.#dependencies.agent.familyOf(unitId, node).children.find((child) => child.id === id)
+    if (!first || bodyIn(first.statement)['fingerprint'] === bodyIn(repeat)['fingerprint']) return undefined
+    return `this key returns job ${id}, which has another description or other files; use a new key to run a second job`
   }
 
   async #list(call: Call): Promise<Response> {

@@ -157,7 +157,12 @@ describe('in a simulated grid', SLOW, () => {
     expect(() => agent().familyOf(before.unitId!, before.node!)).toThrow('not a running unit')
     expect(agent().familyOf(unit().unitId!, unit().node!).children).toHaveLength(2)
     const node = grid.ids.find((one) => one !== unit().node)!
-    const again = [bodyOf({}, { key: 'a' }), bodyOf({}, { node }), bodyOf({ array: '1-4' }), bodyOf({})]
+    const again = [
+      bodyOf({ run: 'exit 1 after 10' }, { key: 'a' }),
+      bodyOf({}, { node }),
+      bodyOf({ array: '1-4' }),
+      bodyOf({}),
+    ]
     expect(await submit(...again)).toEqual([
       first,
       expect.stringContaining('cannot submit jobs'),
