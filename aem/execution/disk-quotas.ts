@@ -1,26 +1,35 @@
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { setTimeout as pause } from 'node:timers/promises'
+import { excessOutputBytes } from './output-limit.ts'
 import { spawnClean } from './system/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
 import type { Unit } from './unit.ts'
 import { UnlinkedFiles } from './unlinked-files.ts'
 
 /**
- * Enforces disk limits by running du(1) on each sandbox and its `tmp`, and adding the unit's unlinked files, one unit at
- * a time. Kernel quotas would need root and a prepared file system. Polling detects overruns late, so a unit is checked
- * again as soon as it could have filled its quota.
+ * Enforces disk limits by running du(1) on each sandbox and its `tmp`, and adding the unit's unlinked files and long
+ * output, one unit at a time. Kernel quotas would need root and a prepared file system. Polling detects overruns late, so
+ * a unit is checked again as soon as it could have filled its quota.
  */
 export class DiskQuotas {
   readonly #nodeBytesMax: number
+  readonly #outputBytesMax: number
   readonly #turnMs: number
   readonly #dueMs = new WeakMap<Unit, number>()
   #isSampling = false
 
-  /** `nodeBytesMax` caps every unit, whatever its job requests. */
-  constructor(nodeBytesMax = Infinity, turnMs = TURN_MS) {
+  /** `diskBytesMax` caps every unit, whatever its job requests. Each stream counts only beyond `outputBytesMax`. */
+  constructor(
+    {
+      diskBytesMax = Infinity,
+      outputBytesMax,
+    }: { readonly diskBytesMax?: number | undefined; readonly outputBytesMax: number },
+    turnMs = TURN_MS,
+  ) {
     this.#turnMs = turnMs
-    this.#nodeBytesMax = nodeBytesMax
+    this.#nodeBytesMax = diskBytesMax
+    this.#outputBytesMax = outputBytesMax
   }
 
   /** Measures the units that are due and reports those over quota. Does nothing if a pass is already running. */
@@ -53,7 +62,7 @@ export class DiskQuotas {
     const beganMs = performance.now()
     this.#dueMs.set(unit, Infinity)
     const counting = bytesOfUnit(unit.directory!, unlinked).finally(() => this.#dueMs.delete(unit))
-    const leftBytes = quotaBytes - (await counting)
+    const leftBytes = quotaBytes - (await counting) - (await excessOutputBytes(unit, this.#outputBytesMax))
     const tookMs = performance.now() - beganMs
     const fullInMs = Math.min(leftBytes / WRITTEN_BYTES_PER_MS, SAMPLE_GAP_MS_MAX)
     this.#dueMs.set(unit, beganMs + Math.max(fullInMs, tookMs / SAMPLE_SHARE_MAX))

@@ -68,9 +68,8 @@ export interface LauncherOptions {
   /** The delay between TERM and KILL at the time limit. */
   readonly graceMs: number
   /**
-   * The size at which stdout and stderr are each rotated. If the disk cannot rotate, the unit gets a message on stderr,
-   * SIGXFSZ, and KILL after the grace period. Checked periodically while the daemon runs, so a unit can
-   * overshoot.
+   * How much of stdout and of stderr a unit keeps whatever its disk limit, and the most that a service keeps
+   * (output-limit.ts). Checked periodically while the daemon runs, so a unit can overshoot.
    */
   readonly outputBytesMax: number
   /** The node's disk limit for each sandbox. If absent, only the job's limit applies. */
@@ -126,6 +125,7 @@ export class LocalLauncher implements BackEnd {
       gpuUse: this.#gpuUse,
       cgroups: dependencies.capabilities?.cgroups,
       log: dependencies.log,
+      isDiskShort: () => this.diskReserve.shortSinceMs !== undefined,
       settle: (unit) => this.#settle(unit),
       kill: (unitId) => this.signal(unitId, 'KILL'),
     })

@@ -5,8 +5,9 @@ import { RoostError } from '../../overlay/index.ts'
 import { findProgram, spawnClean } from './system/index.ts'
 
 /**
- * Output is rotated in place by punching a hole at its start (fallocate(2)). The unit keeps writing to the same file,
- * no bytes are lost in a switch, and offsets stay valid. A sidecar file records the first retained offset.
+ * The output of a service, or of a unit that was killed for filling the disk, is rotated in place by punching a hole at
+ * its start (fallocate(2)). The unit keeps writing to the same file, no bytes are lost in a switch, and offsets stay
+ * valid. A sidecar file records the first retained offset.
  */
 
 /**

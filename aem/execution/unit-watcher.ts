@@ -1,12 +1,12 @@
 import type { Log } from '../../overlay/contract/index.ts'
-import { OUTPUT_STREAMS, type UnitId } from '../protocol/index.ts'
+import type { UnitId } from '../protocol/index.ts'
 import type { CgroupDriver, OomKills } from './cgroup/index.ts'
 import { DiskQuotas } from './disk-quotas.ts'
 import type { GpuUse } from './gpus/index.ts'
 import { MemoryLimit } from './memory-limit.ts'
 import { readProcesses, type Reading } from './metering/index.ts'
-import { rotate } from './output-rotation.ts'
-import { isRunning, signalGroup } from './system/index.ts'
+import { limitOutput, type OutputLimit } from './output-limit.ts'
+import { isRunning } from './system/index.ts'
 import type { Unit } from './unit.ts'
 import { UsageSampler } from './usage-sampler.ts'
 import { touchShortTmp } from './short-tmp.ts'
@@ -19,13 +19,11 @@ const TOUCH_INTERVAL_MS = 3_600_000
 /** The maximum age of a reading that is shown to a user. */
 const READING_AGE_MS_MAX = 900
 
-interface UnitWatcherDependencies {
+interface UnitWatcherDependencies extends OutputLimit {
   readonly log: Log
   readonly cgroups: CgroupDriver | undefined
   readonly oomKills: OomKills
   readonly gpuUse: GpuUse
-  readonly graceMs: number
-  readonly outputBytesMax: number
   readonly diskBytesMax?: number | undefined
   /** Handles a unit whose shim has gone without a report. */
   readonly settle: (unit: Unit) => Promise<void>
@@ -46,7 +44,7 @@ export class UnitWatcher {
   constructor(units: ReadonlyMap<UnitId, Unit>, dependencies: UnitWatcherDependencies) {
     this.#units = units
     this.#dependencies = dependencies
-    this.#quotas = new DiskQuotas(dependencies.diskBytesMax)
+    this.#quotas = new DiskQuotas(dependencies)
   }
 
   readings(): ReadonlyMap<UnitId, Reading> {
@@ -121,27 +119,5 @@ export class UnitWatcher {
     } finally {
       this.#dependencies.kill(order.unitId).catch(() => {})
     }
-  }
-}
-
-interface OutputLimit {
-  readonly outputBytesMax: number
-  readonly graceMs: number
-}
-
-/** Rotates a running unit's output at the limit. Stops the unit if the disk cannot rotate it. */
-async function limitOutput(unit: Unit, { outputBytesMax, graceMs }: OutputLimit): Promise<void> {
-  const directory = unit.directory!
-  const nowMs = performance.now()
-  if (unit.outputStoppedAtMs !== undefined) {
-    if (nowMs - unit.outputStoppedAtMs >= graceMs && directory.group) signalGroup(directory.group, 'SIGKILL')
-    return
-  }
-  for (const name of OUTPUT_STREAMS) {
-    if (unit.outputStoppedAtMs !== undefined || (await rotate(directory.stream(name), outputBytesMax))) continue
-    unit.outputStoppedAtMs = nowMs
-    const reason = `${name} exceeds ${outputBytesMax} bytes and cannot be rotated on this node`
-    directory.markKilled({ kind: 'signalled', reason })
-    if (directory.group) signalGroup(directory.group, 'SIGXFSZ')
   }
 }

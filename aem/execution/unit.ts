@@ -27,6 +27,8 @@ export interface Unit {
   /** True if the shim's exit will be reported; otherwise it is polled. */
   isExitReported: boolean
   outputStoppedAtMs: number | undefined
+  /** The job's output beyond `outputBytesMax`, at the last check. */
+  excessOutputBytes?: number
   /** Set while the output is being checked or rotated. */
   bounding?: Promise<void> | undefined
   socket: UnitSocket | undefined

@@ -43,6 +43,14 @@ test.each([
   expect(exit).toEqual({ kind: 'over-quota', quotaBytes })
 })
 
+test('counts long output, but not the start of each stream', async () => {
+  const started = startLauncher({}, { outputBytesMax: 4 * MIB })
+  const print = (mebibytes: number): string => `yes | head -c ${mebibytes * MIB}`
+  const fitting = orderFor(`${print(6)}; ${print(4)} >&2; sleep 1`, { limits })
+  expect(await run(started, fitting)).toEqual({ kind: 'exited', code: 0 })
+  expect(await run(started, orderFor(`${print(8)}; sleep 600`, { limits }))).toEqual(OVER)
+})
+
 test('finishes a slow measurement and does not start it twice', async () => {
   const directory = UnitDirectory.create(temporaryDirectory(), orderFor('true'))
   writeFileSync(join(directory.work, 'a'), randomBytes(4 * MIB))
@@ -53,7 +61,7 @@ test('finishes a slow measurement and does not start it twice', async () => {
   writeFileSync(join(slow, 'du'), du, { mode: 0o755 })
   vi.stubEnv('PATH', `${slow}:${process.env['PATH']}`)
   onTestFinished(() => void vi.unstubAllEnvs())
-  const quotas = new DiskQuotas(Infinity, 1)
+  const quotas = new DiskQuotas({ outputBytesMax: MIB }, 1)
   const beyond = Promise.withResolvers<Unit>()
   await quotas.sample([unit], beyond.resolve)
   await quotas.sample([unit], beyond.resolve)

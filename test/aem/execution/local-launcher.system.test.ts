@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { UnitDirectory } from '../../../aem/execution/index.ts'
 import { readMark } from '../../../aem/execution/system/process.ts'
-import type { InputFile } from '../../../aem/protocol/index.ts'
+import type { InputFile, UnitOrder } from '../../../aem/protocol/index.ts'
 import { canMount } from '../../support/mount.ts'
 import { orderFor, run, startLauncher, temporaryDirectory, type Started } from './fixture.ts'
 
@@ -118,23 +118,43 @@ describe('limits', () => {
     await until(() => !execFileSync('ps', ['-wweo', 'stat,args'], { encoding: 'utf8' }).includes(' 3600123 '))
   })
 
-  test('oversized output is rotated while the unit keeps writing', async () => {
+  const service = { name: 'web', health: { intervalMs: 1_000 } } as NonNullable<UnitOrder['service']>
+
+  test("all of a job's long output is kept", async () => {
+    const started = startLauncher()
+    const order = orderFor('yes | head -c 3000000; sleep 1')
+    expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
+    expect(text(started, order.unitId, 'stdout') === 'y\n'.repeat(1_500_000)).toBe(true)
+  })
+
+  test.runIf(canMount())("a job whose long output grows into the disk's reserve fails, and keeps it", async () => {
+    const disk = temporaryDirectory()
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=40m', 'tmpfs', disk])
+    onTestFinished(() => void execFileSync('umount', ['-l', disk]))
+    const started = startLauncher({ root: join(disk, 'units') })
+    const order = orderFor('yes | head -c 37M; while echo y; do sleep 0.05; done')
+    expect(await run(started, order)).toMatchObject({ reason: 'its node has no disk space for more output' })
+    expect(text(started, order.unitId, 'stdout')).not.toContain('\0')
+  })
+
+  test("a service's long output is rotated while it keeps writing", async () => {
     const started = startLauncher()
     const order = orderFor(
       'yes | head -c 3000000; while [ "$(head -c 1 ../../../../stdout)" = y ]; do sleep 0.05; done; echo end',
+      { service },
     )
     expect(await run(started, order)).toEqual({ kind: 'exited', code: 0 })
     expect(text(started, order.unitId, 'stdout').slice(2_999_998)).toBe('y\nend\n')
   })
 
   test.runIf(canMount()).each(['exec sleep 60', 'sleep 60'])(
-    'oversized output stops the unit, with a message, if the disk cannot punch holes: %s',
+    'long output stops a service, with a message, if the disk cannot punch holes: %s',
     async (rest) => {
       const disk = temporaryDirectory()
       execFileSync('mount', ['-t', 'ramfs', 'ramfs', disk])
       onTestFinished(() => void execFileSync('umount', ['-l', disk]))
       const started = startLauncher({ root: join(disk, 'units') })
-      const order = orderFor(`trap 'exit 1' XFSZ; yes | head -c 3000000; ${rest}`)
+      const order = orderFor(`trap 'exit 1' XFSZ; yes | head -c 3000000; ${rest}`, { service })
       expect(await run(started, order)).toEqual({
         kind: 'signalled',
         signal: 'XFSZ',
