@@ -2,6 +2,7 @@ import type { Writable } from 'node:stream'
 import type { Output } from '../../overlay/contract/index.ts'
 import { printable, printableJson } from '../../lib/terminal/index.ts'
 import type { Warnings } from './warnings.ts'
+import { statusOf, StdoutFile } from './stdout-file.ts'
 import { formatTable } from './table.ts'
 
 /** How much of a long JSON list is buffered before it is written. */
@@ -24,9 +25,22 @@ export function createOutput(
   const printed = async (): Promise<void> => {
     if (stdout.writableNeedDrain) await new Promise((resolve) => stdout.once('drain', resolve))
   }
+  let file: StdoutFile | undefined
+  let hasAuthors = false
+  const send = (stream: Writable, data: string | Uint8Array, author?: object): void => {
+    if (author && !hasAuthors) {
+      hasAuthors = true
+      file = StdoutFile.of(stdout, stderr)
+    }
+    file?.count(stream, Buffer.byteLength(data), author)
+    stream.write(data)
+  }
   let lastWarning: string | undefined
   return {
     json,
+    get isDisplay() {
+      return statusOf(stdout)?.isCharacterDevice() === true
+    },
     printed,
     async list(field, items) {
       let text = `{\n  ${printableJson(field)}: [`
@@ -35,33 +49,34 @@ export function createOutput(
         text += separator + `\n${printableJson(item, 2)}`.replaceAll('\n', '\n    ')
         separator = ','
         if (text.length < LIST_CHARS_MAX) continue
-        stdout.write(text)
+        send(stdout, text)
         text = ''
         await printed()
       }
-      stdout.write(`${text}${separator && '\n  '}]\n}\n`)
+      send(stdout, `${text}${separator && '\n  '}]\n}\n`)
     },
     document(value) {
-      if (json) stdout.write(`${printableJson(value, 2)}\n`)
+      if (json) send(stdout, `${printableJson(value, 2)}\n`)
     },
     record(value) {
-      if (json) stdout.write(`${printableJson(value)}\n`)
+      if (json) send(stdout, `${printableJson(value)}\n`)
     },
     line(text) {
-      if (!json) stdout.write(`${printable(text)}\n`)
+      if (!json) send(stdout, `${printable(text)}\n`)
     },
     table(rows, columns, options) {
       if (json) return
       const text = `${formatTable(rows, columns)}\n`
-      stdout.write(options?.isContinued ? text.slice(text.indexOf('\n') + 1) : text)
+      send(stdout, options?.isContinued ? text.slice(text.indexOf('\n') + 1) : text)
     },
-    write(stream, bytes) {
-      if (!json) (stream === 'stdout' ? stdout : stderr).write(bytes)
+    write(stream, bytes, author) {
+      if (!json) send(stream === 'stdout' ? stdout : stderr, bytes, author)
     },
+    erase: (author) => file?.erase(author) === true,
     progress(text, level) {
       if (text === lastWarning) return
       if (level === 'warning') lastWarning = text
-      if (!json) stderr.write(`${printable(text)}\n`)
+      if (!json) send(stderr, `${printable(text)}\n`)
       else if (level === 'warning') warnings?.add(text)
     },
   }

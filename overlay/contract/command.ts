@@ -93,8 +93,12 @@ export interface Output {
     columns: readonly string[],
     options?: { readonly isContinued: boolean },
   ): void
-  /** Writes raw job output. */
-  write(stream: 'stdout' | 'stderr', bytes: Uint8Array): void
+  /** Whether stdout is a terminal or another device, such as `/dev/null`, and so is not kept or read by a program. */
+  readonly isDisplay?: boolean
+  /** Writes raw job output. `author` is any object by which `erase` can refer to it. */
+  write(stream: 'stdout' | 'stderr', bytes: Uint8Array, author?: object): void
+  /** Removes an author's bytes from the file behind stdout. Returns false if it cannot, as for a pipe. */
+  erase?(author: object): boolean
   /** Resolves when the reader is ready for more raw output. */
   drained?(): Promise<void>
   /**

@@ -376,6 +376,11 @@ export const ERROR_CODES = {
     meaning: "the start of the unit's output was discarded by log rotation",
     hint: 'read from the offset given in the error, as `roost logs` does',
   },
+  OUTPUT_MIXED: {
+    exit: EXIT.failed,
+    meaning: 'the job was restarted, and the stdout of its attempts could not be made into one complete output',
+    hint: 'read each attempt with `roost logs JOB --attempt NUMBER`',
+  },
   UNIT_NOT_FOUND: {
     exit: EXIT.notFound,
     meaning: 'the job has no such unit',

@@ -16,15 +16,13 @@ export interface Outage {
 }
 
 /**
- * `started FILE [PID]` waits for the output of a background command, by default the last. `same FILE` accepts the output
- * of an earlier attempt before the expected lines only if the command has reported it. `$gated` counts like `$count`, but
+ * `started FILE [PID]` waits for the output of a background command, by default the last. `same FILE` checks that it
+ * has each line once, however many attempts there were. `$gated` counts like `$count`, but
  * its first attempt waits for SIGUSR1 after one line, so that it cannot end before its slowest reader has started.
  */
 const PRELUDE = `outage() { touch begun; until [ -e away ]; do sleep 0.05; done; }
   started() { until [ -s $1 ]; do kill -0 \${2:-$!} || test -s $1 || { echo "$1 is empty"; exit 1; }; sleep 0.05; done; }
-  same() {
-    if grep -q 'stdout includes earlier attempts' ../log; then tail -n $LINES_COUNT $1; else cat $1; fi | cmp - <(seq $LINES_COUNT)
-  }
+  same() { cmp $1 <(seq $LINES_COUNT); }
   count="for line in \\$(seq $LINES_COUNT); do echo \\$line; sleep 1; done"
   gated="trap : USR1; echo 1; [ \\$ROOST_ATTEMPT -gt 1 ] || sleep 600
     for line in \\$(seq 2 $LINES_COUNT); do sleep 1; echo \\$line; done"`

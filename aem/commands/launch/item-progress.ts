@@ -41,9 +41,9 @@ export class ItemProgress {
     this.#items = items
     this.output = {
       ...output,
-      write: (stream, bytes) => {
+      write: (stream, bytes, author) => {
         this.#draw('')
-        output.write(stream, bytes)
+        output.write(stream, bytes, author)
         if (process[stream].isTTY) this.#isMidLine = bytes.at(-1) !== NEWLINE
       },
       progress: (text, level) => {

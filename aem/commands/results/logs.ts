@@ -43,6 +43,7 @@ export async function logs(context: CommandContext, name: string, options: LogsO
       isShared: sharesOutput(job, unit),
       isTerminal: process.stdout.isTTY,
       record: true,
+      lastNumber: job.lastNumber,
       signal: context.signal,
       ...(unit !== undefined && { unit }),
     })
@@ -52,6 +53,11 @@ export async function logs(context: CommandContext, name: string, options: LogsO
   // A large array may have been cancelled early, so do not ask about each of its elements.
   if ((job.array?.count ?? 0) > LISTED_COUNT_MAX)
     return printPlan(context, await findPlan(context, job.id, attempt), options)
+  if (attempt === undefined && !options.isForProgram && job.attempt > 1 && job.checkpoints?.kept.length)
+    context.output.progress(
+      `this is only attempt ${job.attempt}; \`roost logs -f ${job.id}\` includes the attempts that it continues`,
+      'warning',
+    )
   const failures: RoostError[] = []
   for await (const { job: placed, element } of placedOf(context, job))
     for (const { index, state, reason, unitId } of placed.units) {
@@ -104,10 +110,12 @@ interface PrintOptions {
 
 async function printUnit(context: CommandContext, unit: UnitName, shown: PrintOptions): Promise<void> {
   let truncation: unknown
+  let gap: RoostError | undefined
+  const onGap = (error: RoostError): void => void (gap ??= error)
   for (const stream of OUTPUT_STREAMS) {
     const writer = new OutputWriter(context.output, { ...shown, stream, unit: unit.index, record: true })
     try {
-      for await (const chunk of unitOutput(context, unit, { stream, follow: false })) {
+      for await (const chunk of unitOutput(context, unit, { stream, follow: false, onGap })) {
         await writer.write(chunk)
         await context.output.drained?.()
       }
@@ -119,4 +127,10 @@ async function printUnit(context: CommandContext, unit: UnitName, shown: PrintOp
     }
   }
   if (truncation) throw truncation
+  // A service keeps only its newest output, and the warning about the rest is enough.
+  if (gap && !(await showJob(context, unit.id).catch(() => undefined))?.description?.service)
+    throw new RoostError(gap.code, `the output of job ${unit.id} is incomplete: ${gap.message}`, {
+      cause: gap,
+      hint: 'its node has deleted the start; run the job again to get all of it',
+    })
 }

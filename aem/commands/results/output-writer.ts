@@ -17,6 +17,8 @@ export interface WriterOptions {
   readonly shared?: Readonly<Record<OutputStream, SharedStream>> | undefined
   /** With `--json`, prints each chunk as a record: `{ element, unit, stream, offset, base64 }`. */
   readonly record?: boolean
+  /** Marks the output for `Output.erase`. */
+  readonly author?: object
 }
 
 /** Longer lines are split, and each part gets its own prefix. */
@@ -41,11 +43,21 @@ export class OutputWriter {
     )
   }
 
+  /** How much of the unit's output has been written. */
+  get bytes(): number {
+    return this.#offset
+  }
+
+  /** Whether other units' output would split what this one has begun to print. */
+  get isMidway(): boolean {
+    return this.#shared?.isMidway(this) === true
+  }
+
   async write(bytes: Uint8Array): Promise<void> {
     this.#record(bytes)
-    if (this.#shared) return this.#shared.write(this, bytes)
+    if (this.#shared) return this.#shared.write(this, bytes, this.#options.author)
     if (!this.#options.label) {
-      this.#output.write(this.#options.stream, bytes)
+      this.#output.write(this.#options.stream, bytes, this.#options.author)
       return
     }
     let rest: Uint8Array = Buffer.concat([this.#rest, bytes])
@@ -65,6 +77,11 @@ export class OutputWriter {
     this.#shared?.release(this)
   }
 
+  /** Ends a writer whose output was erased. */
+  discard(): void {
+    this.#shared?.discard(this)
+  }
+
   /** Flushes any output after the last newline. */
   async end(): Promise<void> {
     if (this.#shared) return this.#shared.end(this)
@@ -82,6 +99,6 @@ export class OutputWriter {
   }
 
   #line(line: Uint8Array): void {
-    this.#output.write(this.#options.stream, Buffer.concat([this.#label, line]))
+    this.#output.write(this.#options.stream, Buffer.concat([this.#label, line]), this.#options.author)
   }
 }

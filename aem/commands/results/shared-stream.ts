@@ -11,7 +11,7 @@ const EMPTY: Uint8Array = new Uint8Array(0)
  * units' output waits on their nodes.
  */
 export class SharedStream {
-  readonly #write: (bytes: Uint8Array) => void
+  readonly #write: (bytes: Uint8Array, author?: object) => void
   readonly #hasProgressBars: boolean
   readonly #sources = new WeakMap<object, Source>()
   #exclusive: { readonly source: Source; readonly released: PromiseWithResolvers<void> } | undefined
@@ -19,16 +19,26 @@ export class SharedStream {
   #midLine: Source | undefined
 
   /** With `hasProgressBars`, a carriage return without a newline also ends a line, and no data is binary. */
-  constructor(write: (bytes: Uint8Array) => void, { hasProgressBars }: { readonly hasProgressBars: boolean }) {
+  constructor(
+    write: (bytes: Uint8Array, author?: object) => void,
+    { hasProgressBars }: { readonly hasProgressBars: boolean },
+  ) {
     this.#write = write
     this.#hasProgressBars = hasProgressBars
   }
 
   /** Prints a writer's complete lines. The writer must wait for this before it writes again. */
-  async write(writer: object, chunk: Uint8Array): Promise<void> {
-    const source = this.#sources.get(writer) ?? { rest: EMPTY, isBinary: false }
+  async write(writer: object, chunk: Uint8Array, author?: object): Promise<void> {
+    const source = this.#sources.get(writer) ?? {
+      author,
+      rest: EMPTY,
+      isBinary: false,
+      isMidway: false,
+      isDiscarded: false,
+    }
     this.#sources.set(writer, source)
     while (this.#exclusive && this.#exclusive.source !== source) await this.#exclusive.released.promise
+    if (source.isDiscarded) return
     source.isBinary ||= !this.#hasProgressBars && chunk.includes(0)
     const bytes = Buffer.concat([source.rest, chunk])
     const end = this.#endOfLines(bytes)
@@ -58,6 +68,20 @@ export class SharedStream {
     this.#exclusive = undefined
   }
 
+  /** Returns whether a writer has printed binary data or part of a line, which other writers' output would split. */
+  isMidway(writer: object): boolean {
+    return this.#sources.get(writer)?.isMidway === true
+  }
+
+  /** Forgets a writer whose output was erased, and drops what it has not printed yet. */
+  discard(writer: object): void {
+    const source = this.#sources.get(writer)
+    if (!source) return
+    source.isDiscarded = true
+    if (this.#midLine === source) this.#midLine = undefined
+    this.release(writer)
+  }
+
   #endOfLines(bytes: Uint8Array): number {
     // A carriage return at the very end may still be followed by a newline.
     const lastReturn = this.#hasProgressBars ? bytes.subarray(0, -1).lastIndexOf(RETURN) : -1
@@ -66,14 +90,18 @@ export class SharedStream {
 
   #print(source: Source, bytes: Uint8Array): void {
     if (bytes.length === 0) return
-    if (this.#midLine && this.#midLine !== source) this.#write(Uint8Array.of(NEWLINE))
-    this.#write(bytes)
+    if (this.#midLine && this.#midLine !== source) this.#write(Uint8Array.of(NEWLINE), this.#midLine.author)
+    this.#write(bytes, source.author)
     const isAtLineStart = bytes.at(-1) === NEWLINE || (this.#hasProgressBars && bytes.at(-1) === RETURN)
     this.#midLine = source.isBinary || isAtLineStart ? undefined : source
+    source.isMidway = source.isBinary || !isAtLineStart
   }
 }
 
 interface Source {
+  readonly author: object | undefined
   rest: Uint8Array
   isBinary: boolean
+  isMidway: boolean
+  isDiscarded: boolean
 }

@@ -3,7 +3,8 @@ import { asRoostError, type RoostError, type Semaphore } from '../../../overlay/
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { OUTPUT_STREAMS, type JobEvent, type OutputStream } from '../../protocol/index.ts'
 import { isTransient, RESUME_WITHIN_MS, unitName, unitOutput, type UnitName } from '../../client/index.ts'
-import { OutputWriter, type WriterOptions } from './output-writer.ts'
+import type { JoinedStdout } from './joined-stdout.ts'
+import type { OutputWriter } from './output-writer.ts'
 
 /** How long a job that still runs waits for the output of a unit that has exited. Other units may be queued behind it. */
 const EXITED_WITHIN_MS = 600_000
@@ -13,10 +14,15 @@ const NOTE_AFTER_MS = 5_000
 const FINAL_CODES: ReadonlySet<string> = new Set(['DENIED', 'NOT_MEMBER', 'OUTPUT_ROTATED', 'RESULTS_UNAVAILABLE'])
 
 export interface FollowedUnit extends UnitName {
+  readonly attempt: number
   readonly element: number | undefined
   /** The node that runs the unit. */
   readonly worker: string | undefined
-  readonly format: Pick<WriterOptions, 'name' | 'label' | 'record' | 'shared'>
+  /** Resolves when it is this attempt's turn. */
+  readonly ready: () => Promise<unknown>
+  readonly writerFor: (stream: OutputStream) => OutputWriter
+  /** Returns the stdout that all of the unit's attempts share. If absent, each has its own writer. */
+  readonly joined: (() => JoinedStdout) | undefined
 }
 
 /** What the followers of one job share. */
@@ -37,31 +43,39 @@ export interface FollowedJob {
  */
 export class UnitFollower {
   /** Resolves once all of the unit's output is printed. `follow` replaces this promise. */
-  done: Promise<unknown>
+  done: Promise<unknown> = Promise.resolve()
   readonly #job: FollowedJob
   readonly #unit: FollowedUnit
   readonly #streams: Record<OutputStream, { offset: number; readonly writer: OutputWriter }>
+  readonly #dropping = new AbortController()
   #empty: readonly OutputStream[] = []
   #following: AbortController | undefined
   #hasExited = false
   #mayHaveNoLog = false
-  #onStall: (() => void) | undefined
+  #hasBegun = false
+  #wasStopped = false
+  #stalled = Promise.withResolvers<void>()
 
-  /** The output of `earlier`, the unit's previous attempt, comes first unless its node does not answer. */
-  constructor(job: FollowedJob, unit: FollowedUnit, earlier?: UnitFollower) {
-    const writerOf = (stream: OutputStream): OutputWriter =>
-      new OutputWriter(job.context.output, { ...unit.format, stream, unit: unit.index, element: unit.element })
+  constructor(job: FollowedJob, unit: FollowedUnit) {
     this.#job = job
     this.#unit = unit
     this.#streams = {
-      stdout: { offset: 0, writer: writerOf('stdout') },
-      stderr: { offset: 0, writer: writerOf('stderr') },
+      stdout: { offset: 0, writer: unit.writerFor('stdout') },
+      stderr: { offset: 0, writer: unit.writerFor('stderr') },
     }
-    this.done = earlier ? earlier.#untilPrinted() : Promise.resolve()
   }
 
-  get stdoutBytes(): number {
-    return this.#streams.stdout.offset
+  get attempt(): number {
+    return this.#unit.attempt
+  }
+
+  get hasExited(): boolean {
+    return this.#hasExited
+  }
+
+  /** Whether the unit was lost before its output was asked for. */
+  get isUnread(): boolean {
+    return this.#wasStopped && !this.#hasBegun
   }
 
   /** Prints from the last position until the unit ends. */
@@ -72,11 +86,12 @@ export class UnitFollower {
     const print = async (): Promise<void> => {
       // A short unit's exit arrives together with its start. Wait for it, because it says which streams are empty.
       await turn()
+      this.#hasBegun ||= !signal.aborted
       const streams = OUTPUT_STREAMS.filter((stream) => !this.#empty.includes(stream))
       await Promise.all(streams.map((stream) => this.#print(stream, signal)))
     }
     // A stopped reader may still be printing what it has received, and so moving the offset.
-    this.done = this.done.then(() => this.#job.semaphore.run(print))
+    this.done = Promise.all([this.done, this.#unit.ready()]).then(() => this.#job.semaphore.run(print))
   }
 
   /** Prints the rest. A unit has output even if it exited before its start was reported. */
@@ -91,8 +106,14 @@ export class UnitFollower {
 
   /** Stops streaming because the node is lost. `follow` resumes if the node returns. */
   stop(): void {
+    this.#wasStopped = true
     this.#following?.abort()
     this.#following = undefined
+  }
+
+  /** Stops printing stdout, because the next attempt replaces it. */
+  dropStdout(): void {
+    this.#dropping.abort()
   }
 
   /** Waits for the unit's output, and prints the unfinished lines of a unit that stayed lost. */
@@ -101,15 +122,21 @@ export class UnitFollower {
     await Promise.all(OUTPUT_STREAMS.map((stream) => this.#streams[stream].writer.end()))
   }
 
-  async #untilPrinted(): Promise<void> {
-    if (this.#hasExited) await Promise.race([this.done, new Promise<void>((resolve) => (this.#onStall = resolve))])
+  /** Waits for the output of an attempt that is over. Unless it `needsAll`, it stops when the node does not answer. */
+  async untilPrinted({ needsAll }: { readonly needsAll: boolean }): Promise<void> {
+    await (needsAll ? this.done : Promise.race([this.done, this.#stalled.promise]))
   }
 
-  async #print(stream: OutputStream, signal: AbortSignal): Promise<void> {
+  async #print(stream: OutputStream, following: AbortSignal): Promise<void> {
     const { context, outages } = this.#job
     const { index, element, worker } = this.#unit
     const cursor = this.#streams[stream]
-    try {
+    const dropped = stream === 'stdout' ? this.#dropping.signal : undefined
+    const signal = dropped ? AbortSignal.any([following, dropped]) : following
+    if (dropped?.aborted) return
+    const joined = stream === 'stdout' ? this.#unit.joined?.() : undefined
+    /** Returns false if the stream must be read again from its start. */
+    const read = async (): Promise<boolean> => {
       const chunks = unitOutput(context, this.#unit, {
         stream,
         follow: true,
@@ -122,10 +149,16 @@ export class UnitFollower {
         onGap: (error) => (this.#job.readError ??= error),
       })
       for await (const chunk of chunks) {
+        if (dropped?.aborted) break
         outages.delete(worker)
-        await cursor.writer.write(chunk)
+        if (!joined) await cursor.writer.write(chunk)
+        else if (!(await joined.write(chunk))) return false
         await context.output.drained?.()
       }
+      return signal.aborted || !joined?.endAttempt()
+    }
+    try {
+      while (!signal.aborted && !(await read())) cursor.offset = 0
     } catch (thrown) {
       if (signal.aborted) return
       const error = asRoostError(thrown)
@@ -133,9 +166,10 @@ export class UnitFollower {
       if (isTransient(error)) outages.set(worker, 'given-up')
       if (error.code !== 'UNIT_NOT_FOUND' || !this.#mayHaveNoLog) this.#job.readError ??= error
     } finally {
-      // A unit that is found again continues its unfinished line.
-      if (signal.aborted && !this.#job.signal.aborted) cursor.writer.pause()
-      else await cursor.writer.end()
+      // A unit that is found again continues its unfinished line. So does the next attempt, unless part of it is printed.
+      const writer = joined?.writer ?? cursor.writer
+      if ((signal.aborted && !this.#job.signal.aborted) || (joined && !writer.isMidway)) writer.pause()
+      else await writer.end()
     }
   }
 
@@ -152,7 +186,8 @@ export class UnitFollower {
     const { context, outages } = this.#job
     const { index, element, worker } = this.#unit
     if (outageMs < NOTE_AFTER_MS) return
-    this.#onStall?.()
+    this.#stalled.resolve()
+    this.#stalled = Promise.withResolvers()
     if (outages.has(worker)) return
     outages.set(worker, 'reported')
     context.output.progress(`unit ${unitName(index, element)}: waiting for the rest of its output: ${message}`)

@@ -9,10 +9,12 @@ import {
   type JobEvent,
   type OutputStream,
 } from '../../protocol/index.ts'
-import { jobEvents, readingHeaders, reportInterruptions, unitName } from '../../client/index.ts'
+import { jobEvents, readingHeaders, reportInterruptions, showJob, unitName } from '../../client/index.ts'
+import type { Job } from '../../service/index.ts'
+import { AttemptFollower } from './attempt-follower.ts'
 import { SetupProgress } from './setup-progress.ts'
 import { SharedStream } from './shared-stream.ts'
-import { UnitFollower, type FollowedJob, type FollowedUnit } from './unit-follower.ts'
+import type { FollowedJob, UnitFollower } from './unit-follower.ts'
 
 export interface WatchOptions {
   readonly label: boolean
@@ -26,6 +28,8 @@ export interface WatchOptions {
   readonly unit?: number
   /** The items of an `each` array. They label the lines; without labels, each element's output is printed in one piece. */
   readonly items?: readonly string[] | undefined
+  /** The number of the last event so far. Printing starts after it, when it is known which attempts were replaced. */
+  readonly lastNumber?: number
   readonly signal: AbortSignal
   /** Stops the output, but not the wait. */
   readonly muted?: AbortSignal
@@ -33,13 +37,13 @@ export interface WatchOptions {
 }
 
 type Ended = Extract<JobEvent, { type: 'ended' }> & {
-  /** Set if some output could not be printed. The caller must then fail. */
+  /** Set if some output could not be printed, or stdout is not one complete output. The caller must then fail. */
   readonly readError?: RoostError
 }
 
 /** Follows a job until it ends, printing progress on stderr and streaming unit output. Returns the final event. */
 export async function watchJob(context: CommandContext, id: string, options: WatchOptions): Promise<Ended> {
-  using followers = new UnitFollowers(context, options)
+  using followers = new UnitFollowers(context, id, options)
   // Sign the read request while the job is starting, after the event request has gone out. A signing error is reported
   // later, when output is requested.
   setImmediate(() => readingHeaders(context, id).catch(() => {}))
@@ -57,10 +61,11 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
       (text) => !text.endsWith(LEFTOVERS_WARNING) && !text.endsWith(STRAY_FILES_WARNING),
     )
     for (const warning of warnings) context.output.progress(warning, 'warning')
-    if (event.type === 'elements') for (const one of event.events) followers.handleEvent(id, one.event, one.element)
-    else followers.handleEvent(id, event)
+    if (event.type === 'elements') for (const one of event.events) await followers.handleEvent(one.event, one.element)
+    else await followers.handleEvent(event)
+    if (event.number >= (options.lastNumber ?? 0)) followers.start()
     if (event.type !== 'ended') continue
-    const readError = await followers.done(id)
+    const readError = await followers.done()
     return { ...event, ...(readError && { readError }) }
   }
   throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`, {
@@ -83,21 +88,26 @@ const FOLLOWED_COUNT_MAX = 64
 
 /** Streams the output of all units of a job or array. */
 class UnitFollowers {
+  readonly #id: string
   readonly #job: FollowedJob
   readonly #options: WatchOptions
-  readonly #units = new Map<string, UnitFollower>()
+  /** The job, or the array's elements whose output is not all printed yet. */
+  readonly #followed = new Map<number | undefined, Followed>()
   readonly #closing = new AbortController()
+  readonly #started = Promise.withResolvers<void>()
   readonly #isGrouped: boolean
+  readonly #isSingle: boolean
   readonly #shared: Record<OutputStream, SharedStream> | undefined
-  /** The attempts that have printed to stdout, and those that were retried, as `element.attempt`. */
-  readonly #printed = new Set<string>()
-  readonly #retried = new Set<string>()
+  #description: Job['description']
 
-  constructor(context: CommandContext, options: WatchOptions) {
+  constructor(context: CommandContext, id: string, options: WatchOptions) {
+    const { output } = context
+    this.#id = id
     this.#options = options
     this.#isGrouped = options.items !== undefined && !options.label
+    this.#isSingle = !output.isDisplay && (!output.json || options.record === true)
     const share = (stream: OutputStream): SharedStream =>
-      new SharedStream((bytes) => context.output.write(stream, bytes), {
+      new SharedStream((bytes, author) => output.write(stream, bytes, author), {
         hasProgressBars: stream === 'stderr' || options.isTerminal === true,
       })
     if (options.isShared && !options.label && !this.#isGrouped)
@@ -111,51 +121,56 @@ class UnitFollowers {
     }
   }
 
+  /** Lets the units print. */
+  start(): void {
+    this.#started.resolve()
+  }
+
   /** Handles an event of the job or of one array element. */
-  handleEvent(id: string, event: JobEvent, element?: number): void {
+  async handleEvent(event: JobEvent, element?: number): Promise<void> {
     const { output } = this.#job.context
+    if (event.type === 'ended') return element === undefined ? undefined : this.#endElement(element)
     if (event.type === 'retrying') {
-      this.#retried.add(`${element}.${event.attempt}`)
       const whose = element === undefined ? '' : ` of element ${element}`
       output.progress(`retrying after attempt ${event.attempt}${whose}: ${inLocalTime(event.reason)}`)
     }
     if (event.type === 'delayed' && event.silent) output.progress(inLocalTime(event.reason))
+    if (event.type === 'compacted' || (event.type === 'joining' && event.slot !== undefined))
+      this.#attemptsOf(element).isService = true
     // The start of a service's copy may no longer be in the log.
-    for (const { index, attempt, state, node } of event.type === 'compacted' ? event.snapshot.units : [])
-      if (state === 'running') this.#unitOf({ id, index, attempt, element, worker: node })?.follow()
-    if (!('unit' in event)) return
-    const about = { id, index: event.unit, attempt: event.attempt, element, worker: event.node }
-    const unit = this.#unitOf(about)
+    for (const { index, attempt = 1, state, node } of event.type === 'compacted' ? event.snapshot.units : [])
+      if (state === 'running' && this.#isWanted(index))
+        this.#attemptsOf(element).unit({ unit: index, attempt, node }).follow()
+    const attempts = 'unit' in event ? this.#attemptsOf(element) : this.#followed.get(element)?.attempts
+    if (this.#isSingle && attempts?.isRestart(event)) await this.#loadDescription()
+    attempts?.handleEvent(event, this.#description)
+    if (!attempts || !('unit' in event)) return
+    const unit = (): UnitFollower | undefined => (this.#isWanted(event.unit) ? attempts.unit(event) : undefined)
     switch (event.type) {
       case 'unit-started':
-        return this.#isGrouped ? undefined : unit?.follow()
+        return this.#isGrouped ? undefined : unit()?.follow()
       case 'unit-exited':
-        unit?.finish(event)
-        return void unit?.done.then(
-          () => this.#retire(keyOf(about), unit),
-          // The follower stays, so `done` reports the failure.
-          () => {},
-        )
+        unit()?.finish(event)
+        return attempts.retire(event)
       case 'unit-lost':
         output.progress(`unit ${unitName(event.unit, element)} lost: ${inLocalTime(event.reason)}`)
-        return unit?.stop()
+        return unit()?.stop()
       case 'unit-found':
         output.progress(`unit ${unitName(event.unit, element)} found: ${inLocalTime(event.reason)}`)
-        return this.#isGrouped ? undefined : unit?.follow()
+        return this.#isGrouped ? undefined : unit()?.follow()
     }
   }
 
-  /** Waits for the rest of the output of a job that has ended. Returns an error if some is missing. */
-  async done(id: string): Promise<RoostError | undefined> {
+  /** Waits for the rest of the output of a job that has ended. Returns an error if it is not complete. */
+  async done(): Promise<RoostError | undefined> {
     this.#job.hasEnded = true
-    await Promise.all([...this.#units].map(([key, unit]) => unit.flush().then(() => this.#retire(key, unit))))
-    const { context, readError: cause } = this.#job
-    if ([...this.#retried].some((attempt) => this.#printed.has(attempt)))
-      context.output.progress(`stdout includes earlier attempts; \`roost logs ${id}\` prints only the last`)
-    if (!cause || cause.code === 'RESULTS_UNAVAILABLE') return cause
-    return new RoostError(cause.code, `the output of job ${id} is incomplete: ${cause.message}`, {
+    this.start()
+    await Promise.all([...this.#followed.values()].map(end))
+    const { readError: cause } = this.#job
+    if (!cause || cause.code === 'RESULTS_UNAVAILABLE' || cause.code === 'OUTPUT_MIXED') return cause
+    return new RoostError(cause.code, `the output of job ${this.#id} is incomplete: ${cause.message}`, {
       cause,
-      hint: `\`roost logs ${id}\` prints what its nodes have kept`,
+      hint: `\`roost logs ${this.#id}\` prints what its nodes have kept`,
     })
   }
 
@@ -163,32 +178,50 @@ class UnitFollowers {
     this.#closing.abort()
   }
 
-  #retire(key: string, unit: UnitFollower): void {
-    if (unit.stdoutBytes > 0) this.#printed.add(key.slice(0, key.lastIndexOf('.')))
-    this.#units.delete(key)
+  #isWanted(index: number): boolean {
+    return index === (this.#options.unit ?? index)
   }
 
-  /** Returns a unit's follower. Each attempt has its own, so that their output is not mixed up. */
-  #unitOf(about: Omit<FollowedUnit, 'format'>): UnitFollower | undefined {
-    const { index, element, attempt = 1 } = about
-    const { unit: wanted = index, label, record = false, items } = this.#options
-    if (wanted !== index) return undefined
-    const known = this.#units.get(keyOf(about))
-    if (known) return known
-    const id = element === undefined ? about.id : elementIdOf(about.id, element)
-    const format = {
-      label,
-      record,
-      shared: this.#shared,
-      name: element === undefined ? undefined : items?.[element - 1],
-    }
-    const earlier = this.#units.get(keyOf({ ...about, attempt: attempt - 1 }))
-    const unit = new UnitFollower(this.#job, { ...about, id, format }, earlier)
-    this.#units.set(keyOf(about), unit)
-    return unit
+  #endElement(element: number): void {
+    const followed = this.#followed.get(element)
+    if (!followed) return
+    void end(followed).then(
+      () => this.#followed.delete(element),
+      // The element stays, so `done` reports the failure.
+      () => {},
+    )
+  }
+
+  async #loadDescription(): Promise<void> {
+    // Without it, nothing is erased, and only an exact repetition counts as one output.
+    this.#description ??= (await showJob(this.#job.context, this.#id).catch(() => undefined))?.description
+  }
+
+  #attemptsOf(element: number | undefined): AttemptFollower {
+    const known = this.#followed.get(element)
+    if (known) return known.attempts
+    const { label, record = false, items } = this.#options
+    const ended = Promise.withResolvers<void>()
+    const attempts = new AttemptFollower(this.#job, {
+      id: element === undefined ? this.#id : elementIdOf(this.#id, element),
+      element,
+      format: { label, record, shared: this.#shared, name: element === undefined ? undefined : items?.[element - 1] },
+      isSingle: this.#isSingle,
+      // Output that is printed in one piece can wait until it is known which attempt counts.
+      ready: Promise.all([this.#started.promise, this.#isGrouped && this.#isSingle && ended.promise]),
+    })
+    this.#followed.set(element, { attempts, onEnd: ended.resolve })
+    return attempts
   }
 }
 
-function keyOf({ element, attempt, index }: Omit<FollowedUnit, 'format'>): string {
-  return `${element}.${attempt}.${index}`
+interface Followed {
+  readonly attempts: AttemptFollower
+  readonly onEnd: () => void
+  ending?: Promise<void>
+}
+
+function end(followed: Followed): Promise<void> {
+  followed.onEnd()
+  return (followed.ending ??= followed.attempts.end())
 }

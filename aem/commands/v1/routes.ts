@@ -216,12 +216,23 @@ async function streamLogs(client: CommandContext, name: string, query: LogsQuery
   const progress: Output['progress'] = (text, level) => {
     if (level === 'warning') write('stderr', Buffer.from(`roost: ${text}\n`))
   }
-  const context = { ...client, output: { ...client.output, write, progress, drained: () => reply.drained() } }
+  // Without stdout, there is nothing that a restart could repeat.
+  const isDisplay = wanted === 'stderr'
+  const context = {
+    ...client,
+    output: { ...client.output, isDisplay, write, progress, drained: () => reply.drained() },
+  }
   if (follow) {
     const job = await ownJob(client, name, query.unit)
     const isShared = sharesOutput(job, query.unit)
-    const watching = watchJob(context, job.id, { ...unit, label, isShared, signal: client.signal })
-    reply.endWith(watching.then(({ readError }) => readError && Promise.reject(readError)))
+    const { lastNumber } = job
+    const watching = watchJob(context, job.id, { ...unit, label, isShared, lastNumber, signal: client.signal })
+    reply.endWith(
+      watching.then(({ readError }) => {
+        if (readError?.code === 'OUTPUT_MIXED') progress(readError.message, 'warning')
+        return readError && Promise.reject(readError)
+      }),
+    )
   } else {
     const { logs } = await loadLogs()
     reply.endWith(logs(context, name, { ...unit, ...(label && { label }), isForProgram: true }))

@@ -27,7 +27,7 @@ async function settle<Result>(work: Promise<Result>): Promise<Result> {
 
 describe('followed output', () => {
   type Event = readonly [seconds: number, type: string, fields?: object]
-  type Log = (from: number, attempt: number) => AsyncIterable<string>
+  type Log = (from: number, unit: number) => AsyncIterable<string>
 
   async function watch(
     events: readonly Event[],
@@ -45,8 +45,9 @@ describe('followed output', () => {
         write: (_: string, bytes: Buffer) => (printed.text += String(bytes)),
       },
       async *fetch(url: string) {
-        const { stream, from, attempt } = Object.fromEntries(new URL(url).searchParams)
-        if (stream === 'stdout') for await (const text of log(Number(from), Number(attempt))) yield Buffer.from(text)
+        const unitIndex = Number(/units\/(\d+)/.exec(url)?.[1])
+        const { stream, from } = Object.fromEntries(new URL(url).searchParams)
+        if (stream === 'stdout') for await (const text of log(Number(from), unitIndex)) yield Buffer.from(text)
         if (stream) return
         for (const [at, [seconds, type, fields]] of events.entries()) {
           await reach(seconds)
@@ -112,8 +113,8 @@ describe('followed output', () => {
     ['found again', [[8, 'unit-found']] as Event[], 'other\nfirst last\n'],
     ['lost for good', [], 'other\nfirst'],
   ])('keeps the line of a unit whole that is %s while another prints', async (_, found, expected) => {
-    const log: Log = async function* (from, attempt) {
-      if (attempt === 2) return yield 'other\n'
+    const log: Log = async function* (from, unit) {
+      if (unit === 1) return yield 'other\n'
       if (from > 0) return yield ' last\n'
       yield 'first'
       await reach(2)
@@ -122,25 +123,11 @@ describe('followed output', () => {
     const events: Event[] = [
       [0, 'unit-started'],
       [1, 'unit-lost'],
-      [4, 'unit-exited', { unit: 1, attempt: 2 }],
+      [4, 'unit-exited', { unit: 1 }],
       ...found,
       [20, 'ended'],
     ]
     expect((await watch(events, log, true)).text).toBe(expected)
-  })
-
-  test('keeps attempts in order, and says that there were several', async () => {
-    const events: Event[] = [
-      [0, 'unit-exited'],
-      [0, 'retrying', { attempt: 1 }],
-      [0, 'unit-exited', { attempt: 2 }],
-      [0, 'ended'],
-    ]
-    const { text, notes } = await watch(events, async function* (_, attempt) {
-      await reach(10 / attempt)
-      yield String(attempt)
-    })
-    expect([text, notes.at(-1)]).toEqual(['12', expect.stringContaining('stdout includes earlier attempts')])
   })
 })
 

@@ -80,7 +80,9 @@ test('only the failed element is retried, and its earlier output stays readable'
   const nodes = [await grid.add(0), await grid.add(1)]
   const submitter = terminalAt(nodes[0]!)
   const script = 'echo "$ROOST_ARRAY_INDEX.$ROOST_ATTEMPT"; exit $((ROOST_ARRAY_INDEX == 2 && ROOST_ATTEMPT == 1))'
-  expect(await statusOf(run(submitter.context, [script], { array: '1-3', retry: 1, label: true }))).toBe(0)
+  // A pipe cannot take back the first attempt's line, so the command fails.
+  expect(await statusOf(run(submitter.context, [script], { array: '1-3', retry: 1, label: true }))).toBe(1)
+  expect(submitter.documents[0]).toMatchObject({ state: 'done' })
   expect(submitter.stdout().trim().split('\n').toSorted()).toEqual(['[1] 1.1', '[2] 2.1', '[2] 2.2', '[3] 3.1'])
   const { id } = submitter.documents[0] as { id: string }
   for (const node of nodes) {
@@ -88,5 +90,8 @@ test('only the failed element is retried, and its earlier output stays readable'
     await logs(terminal.context, `${id}_2`, { attempt: 1 })
     await logs(terminal.context, `${id}_2`, {})
     expect(terminal.stdout()).toBe('2.1\n2.2\n')
+    const late = terminalAt(node)
+    await logs(late.context, id, { follow: true })
+    expect(late.stdout().trim().split('\n').toSorted()).toEqual(['1.1', '2.2', '3.1'])
   }
 })

@@ -76,12 +76,12 @@ test('workers download input URLs, and show reports a failed download', async ()
   expect(JSON.stringify((outsider.documents[0] as Record<string, unknown>)['events'])).not.toContain('sesame')
 })
 
-test('a retried job keeps separate output per attempt, and following it prints both', async () => {
+test('a retried job keeps separate output per attempt, and following it on a terminal prints both', async () => {
   const terminal = terminalAt(nodes[0]!)
   const script = 'echo attempt $ROOST_ATTEMPT | tee out.txt; [ $ROOST_ATTEMPT = 2 ]'
   const id = await submitted(terminal, `run: '${script}'\nretry: { exit: 1 }\nstage: { out: [out.txt] }`)
   const follower = terminalAt(nodes[1]!)
-  await logs(follower.context, id, { follow: true })
+  await logs({ ...follower.context, output: { ...follower.context.output, isDisplay: true } }, id, { follow: true })
   expect(follower.stdout()).toBe('attempt 1\nattempt 2\n')
   for (const [attempt, text] of [
     [1, 'attempt 1\n'],
