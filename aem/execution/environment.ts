@@ -3,7 +3,7 @@ import type { PeerId } from '../../overlay/index.ts'
 import { isInPlace, jobNumberOf, submittedIdOf, tasksPerNode, type UnitOrder } from '../protocol/index.ts'
 import { submitDirectoryOf } from './folder-path/index.ts'
 import { withGpuVariables } from './gpus/index.ts'
-import type { Confinement, UnitDirectory } from './unit-directory.ts'
+import { HOME_NAME, type Confinement, type UnitDirectory } from './unit-directory.ts'
 import type { JobSecrets } from '../secrets/index.ts'
 import { activate } from './environments/index.ts'
 import { redirectVariables } from './results/index.ts'
@@ -144,9 +144,6 @@ export function visibleFolderOf(order: UnitOrder, { visibleWork }: UnitDirectory
 
 /** The file in a unit's temporary directory to which each rank may append a line once it has saved its state. */
 export const SAVED_NAME = '.roost-saved'
-
-/** The home directory of a unit that runs in the user's folder, relative to its temporary directory. */
-export const HOME_NAME = '.home'
 
 /** Returns a unit's home directory. It is outside the user's folder, which programs would fill with their caches. */
 function homeOf({ folder }: UnitOrder, directory: UnitDirectory, confinement: Confinement | undefined): string {

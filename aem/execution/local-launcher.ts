@@ -374,7 +374,7 @@ export class LocalLauncher implements BackEnd {
     if (!unit?.directory) return undefined
     const stderr = unit.directory.stream('stderr')
     const other = wasKilled ? undefined : (leftoversWarningIn(stderr) ?? this.#gpuUse.warningOf(unit))
-    return withStrayFilesWarning(unit.directory, other)
+    return withStrayFilesWarning(unitId, unit.directory, other)
   }
 
   usageOf(unitId: UnitId): UnitUsage | undefined {

@@ -1,31 +1,40 @@
 import { existsSync, lstatSync, opendirSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { STRAY_FILES_WARNING } from '../protocol/index.ts'
-import { HOME_NAME } from './environment.ts'
+import { HOME_ROOT, isWithin, SCRATCH_ROOTS, shownNameOf } from '../data/disk/index.ts'
+import type { ResultEntry } from '../data/results/index.ts'
+import { STRAY_FILES_WARNING, submittedIdOf, type UnitId } from '../protocol/index.ts'
+import { walkScratch } from './results/index.ts'
 import { noteInOutput, type Unit } from './unit.ts'
 
-/** The caches, settings and histories that programs write to a home directory without being asked. */
+/** The settings and histories that programs write to a home directory without being asked. */
 const INCIDENTAL =
-  /^\.(cache|config|nv|triton|conda|mamba|npm|ipython|jupyter|java|keras\/keras\.json|local\/(state|share\/jupyter)|\w*history|lesshst|viminfo|wget-hsts|bashrc|(bash_)?profile)$/
+  /^\/~\/\.(config|conda|mamba|ipython|jupyter|java|keras\/keras\.json|local\/(state|share\/jupyter)|\w*history|lesshst|viminfo|wget-hsts|bashrc|(bash_)?profile)(\/|$)/
 /** The empty files in a unit's directory which say that a warning has been given. */
-const STRAY_MARKERS = { home: 'home-noted', beside: 'beside-noted' } as const
+const STRAY_MARKERS = { scratch: 'home-noted', beside: 'beside-noted' } as const
 const NAMED_COUNT_MAX = 5
 const VISITED_COUNT_MAX = 1_000
 
-/** Names the files that a finished unit has written outside its sandbox, which are not among its results. */
+/** Names the files that a finished unit has written outside its sandbox, which do not come back by themselves. */
 export function warnOfStrayFiles(unit: Unit): void {
-  warnOfHomeFiles(unit)
+  warnOfScratchFiles(unit)
   warnOfFilesBeside(unit)
 }
 
 /** Puts the warning about a finished unit's stray files, if it has any, before its other warning. */
 export function withStrayFilesWarning(
+  unitId: UnitId,
   { path }: { readonly path: string },
   other: string | undefined,
 ): string | undefined {
-  if (!Object.values(STRAY_MARKERS).some((marker) => existsSync(join(path, marker)))) return other
-  return other === undefined ? STRAY_FILES_WARNING : `${STRAY_FILES_WARNING}; ${other}`
+  const hasScratch = existsSync(join(path, STRAY_MARKERS.scratch))
+  const hasBeside = existsSync(join(path, STRAY_MARKERS.beside))
+  if (!hasScratch && !hasBeside) return other
+  const files = hasBeside
+    ? `files that the job wrote ${hasScratch ? 'to HOME, to /tmp or ' : ''}beside its folder`
+    : `without \`roost get ${submittedIdOf(unitId)} --all\`, files that the job wrote to HOME or /tmp`
+  const warning = `${files} ${STRAY_FILES_WARNING}`
+  return other === undefined ? warning : `${warning}; ${other}`
 }
 
 /** Names, once, the files that a finished unit has written to paths such as `../output`. Returns whether it did. */
@@ -50,21 +59,37 @@ export function warnOfFilesBeside(unit: Unit): boolean {
   }
 }
 
-/** Names, once, the files that a finished unit has left in its temporary home directory. Returns whether it did. */
-export function warnOfHomeFiles(unit: Unit): boolean {
+/** Names, once, a finished unit's scratch files, which only `roost get` fetches. */
+function warnOfScratchFiles(unit: Unit): void {
   const { order, directory } = unit
-  if (!order.folder?.here || !directory) return false
+  if (!directory) return
+  const found: ResultEntry[] = []
+  for (const entry of walkScratch(order, directory, { isIgnored: (name) => INCIDENTAL.test(name) }))
+    if (found.push(entry) === VISITED_COUNT_MAX) break
+  const names = found.filter(isNotable).map(({ name }) => name)
+  if (names.length === 0) return
+  const roots = SCRATCH_ROOTS.filter((root) => names.some((name) => isWithin(name, root)))
+  const paths = roots.map((root) => (root === HOME_ROOT ? "'~'" : root))
+  const shown = names.toSorted((one, other) => rankOf(one) - rankOf(other)).map(shownNameOf)
   try {
-    const files = findFiles(join(directory.tmp, HOME_NAME), (path) => INCIDENTAL.test(path))
-    if (files.length === 0) return false
-    writeFileSync(join(directory.path, STRAY_MARKERS.home), '', { flag: 'wx' })
-    noteInOutput(unit, `warning: files left in HOME are not fetched: ${listOf(files.map((path) => `~/${path}`))}`)
-    noteInOutput(unit, `write results to the job's folder${unit.cache ? ', and downloads to ~/.cache' : ''}`)
-    return true
+    writeFileSync(join(directory.path, STRAY_MARKERS.scratch), '', { flag: 'wx' })
+    noteInOutput(unit, `warning: files left in HOME or /tmp are not fetched: ${listOf(shown)}`)
+    noteInOutput(unit, `fetch them with \`roost get ${order.jobId} ${paths.join(' ')}\``)
   } catch {
-    // The warning was given before a restart, or the unit has removed its home directory.
-    return false
+    // The warning was given before a restart, or the disk is full.
   }
+}
+
+/** Returns whether a user may miss a scratch file. An empty file in /tmp is a lock or a mount point. */
+export function isNotable(entry: ResultEntry): boolean {
+  if (INCIDENTAL.test(entry.name)) return false
+  return entry.type === 'file' ? entry.bytes > 0 || isWithin(entry.name, HOME_ROOT) : entry.type === 'skipped'
+}
+
+/** Sorts the home directory before /tmp, and hidden names last. */
+function rankOf(name: string): number {
+  const isHidden = name.split('/')[2]?.startsWith('.') ?? false
+  return (isHidden ? 2 : 0) + (isWithin(name, HOME_ROOT) ? 0 : 1)
 }
 
 function listOf(files: readonly string[]): string {

@@ -641,6 +641,9 @@ interface DirectoryOptions {
   readonly isNested?: boolean
 }
 
+/** The home directory of a unit that runs in the user's folder, relative to its temporary directory. */
+export const HOME_NAME = '.home'
+
 /** Replaces the unit id in the name of a runner's directory. */
 export const RUNNER_NAME = 'runner'
 /** Follows the id in the name of a journal's directory. */

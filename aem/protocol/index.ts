@@ -20,6 +20,7 @@ export {
   shorten,
   bytesText,
   commandText,
+  isLauncher,
   scriptOf,
   cpuMsOf,
   elementIdOf,

@@ -16,6 +16,7 @@ import {
   Merge,
   touchEdits,
   type FetchedJob,
+  type ResultSource,
   type ResultUnit,
   type Selection,
 } from '../../data/results/index.ts'
@@ -40,6 +41,8 @@ interface FetchOptions extends Pick<BringBackOptions, 'pipeline'>, Partial<Pick<
   readonly updates?: boolean
   /** Absent for all results of the whole job. */
   readonly selection?: Selection
+  /** Default: the job's results under their own names. */
+  readonly source?: ResultSource
 }
 
 export interface BringBackOptions {
@@ -115,10 +118,10 @@ export async function fetchFolder(
 export async function fetchResults(
   context: CommandContext,
   plan: ResultPlan,
-  { to, force, merge, umask, selection, pipeline, repeatedElements, updates = false }: FetchOptions,
+  { to, force, merge, umask, selection, pipeline, repeatedElements, updates = false, ...options }: FetchOptions,
   report: FetchReport,
 ): Promise<void> {
-  const [job, source] = [jobOf(plan), resultSource(context, plan.id)]
+  const [job, source] = [jobOf(plan), options.source ?? resultSource(context, plan.id)]
   const isMerged = plan.folder !== undefined || merge
   const directoryOf = (unit: ResultUnit): string => (isMerged ? '' : unitDirectory(plan, unit))
   // The files of several units are also compared with each other.

@@ -1,8 +1,8 @@
 import { posix } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { isSafeName } from '../../data/disk/index.ts'
-import { listResults, type ResultEntry, type Selection } from '../../data/results/index.ts'
+import { isScratch, shownNameOf } from '../../data/disk/index.ts'
+import { listResults, type Listing, type ResultEntry, type Selection } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId, showJob, unitName } from '../../client/index.ts'
 import { sizeText } from '../../../lib/terminal/index.ts'
@@ -12,6 +12,7 @@ import { fetchFolder, fetchResults } from './fetch.ts'
 import { leftOutOf, warnOfLikelyCauses } from './likely-causes.ts'
 import { findPlan } from './plan.ts'
 import { FetchReport, filesText, unitFields } from './report.ts'
+import { fetchScratch, listScratch, resultPathOf } from './scratch.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
 import { staleItemsError } from './stale-items.ts'
@@ -50,7 +51,10 @@ export async function get(
     const { state } = await showJob(context, plan.id).catch(() => ({ state: 'unknown' }))
     warnOfLikelyCauses(context, plan.id, state)
   }
-  const selection = selectionOf(plan, names, options)
+  const paths = names.map((path) => resultPathOf(plan, path))
+  const scratchPaths = paths.filter(isScratch)
+  const selection = selectionOf(plan, paths, options)
+  const wantsSandbox = selection.paths?.length !== 0
   const report = new FetchReport(context.output, { printsPaths: true })
   const { to, force, merge, umask } = options
   if (plan.isArray) await learnRerunsOf(context, [plan.id])
@@ -66,20 +70,31 @@ export async function get(
     const others = ids.filter((id) => id !== plan.id).map((id) => shortId(id))
     context.output.progress(`this leaves out the array's other runs: ${others.join(', ')}`, 'warning')
   }
-  if (plan.folder?.isShared) {
+  if (plan.folder?.isShared && wantsSandbox) {
     const message = `job ${shortId(plan.id)} ran in place, so its files are already in ${plan.folder.directory}`
-    if (to !== undefined) throw new RoostError('CONFLICT', message, { hint: 'copy them from there' })
+    if (to !== undefined && !options.all) throw new RoostError('CONFLICT', message, { hint: 'copy them from there' })
     context.output.progress(message, 'warning')
-  } else if (options.list) return list(context, plan, selection, report)
-  else if (plan.folder && isWhole) {
-    const directory = to ?? folderPath(context, plan)
-    for (const run of runs) await fetchFolder(context, run, { to: directory, force, umask }, report)
-  } else
+  }
+  const hasSandbox = wantsSandbox && !plan.folder?.isShared
+  const wantsScratch = scratchPaths.length > 0 || (names.length === 0 && Boolean(options.all ?? options.list))
+  if (options.list) {
+    const listings = await Promise.all([
+      hasSandbox ? listResults(resultSource(context, plan.id), plan.units, selection) : [],
+      wantsScratch ? listScratch(context, plan, scratchPaths) : [],
+    ])
+    return list(context, plan, listings.flat(), report)
+  }
+  const isFolder = hasSandbox && plan.folder !== undefined && isWhole
+  const directory = to ?? (isFolder ? folderPath(context, plan) : '.')
+  if (isFolder) for (const run of runs) await fetchFolder(context, run, { to: directory, force, umask }, report)
+  else if (hasSandbox)
     for (const run of withNewestElements(runs))
-      await fetchResults(context, run, { selection, to: to ?? '.', force, merge, umask }, report)
+      await fetchResults(context, run, { selection, to: directory, force, merge, umask }, report)
+  for (const run of wantsScratch ? withNewestElements(runs) : [])
+    await fetchScratch(context, run, { paths: scratchPaths, to: directory, force, merge, umask }, report)
   if (plan.folder && !selection.paths) await warnOfScriptErrors(context, plan)
   for (const { id, missingCount } of selection.paths ? [] : runs)
-    if (missingCount === undefined) await warnOfUnfetched(context, id)
+    if (missingCount === undefined) await warnOfUnfetched(context, id, { hasAll: options.all === true })
   if (isWhole && plan.isArray && plan.after?.length) report.fail(await staleItemsError(context, plan.id))
   report.throwIfIncomplete()
   for (const { id } of runs.filter(({ hasEnded }) => !hasEnded))
@@ -110,29 +125,23 @@ function selectUnits(plan: ResultPlan, { unit, attempt }: GetOptions): ResultPla
       })
   }
   const hasOutputs = plan.hasOutputs && unit === undefined && attempt === undefined
-  return { ...plan, units, hasOutputs, unitsCount: unit === undefined ? unitsCount : 1 }
+  const otherUnits = unit === undefined ? plan.otherUnits : undefined
+  return { ...plan, units, otherUnits, hasOutputs, unitsCount: unit === undefined ? unitsCount : 1 }
 }
 
-function selectionOf({ folder, outputs }: ResultPlan, names: readonly string[], options: GetOptions): Selection {
-  if (names.length === 0) return folder || options.all || options.list ? {} : { outputs }
-  const paths = names.map((name) => {
-    const relative = folder?.directory && name.startsWith('/') ? posix.relative(folder.directory, name) : name
-    const path = posix.normalize(relative).replace(/\/$/, '')
-    if (name !== '' && (path === '.' || isSafeName(path))) return path
-    throw new RoostError('RECORD_NOT_FOUND', `${JSON.stringify(name)} is not a path in the job's directory`, {
-      hint: 'give a relative path, as `roost get JOB --list` shows it; use --to for the destination',
-    })
-  })
-  return paths.includes('.') ? {} : { paths }
+/** Selects from the sandbox. `paths` is empty if only scratch files were named. */
+function selectionOf({ folder, outputs }: ResultPlan, paths: readonly string[], options: GetOptions): Selection {
+  if (paths.length === 0) return folder || options.all || options.list ? {} : { outputs }
+  return paths.includes('.') ? {} : { paths: paths.filter((path) => !isScratch(path)) }
 }
 
-async function list(
-  context: CommandContext,
-  plan: ResultPlan,
-  selection: Selection,
-  report: FetchReport,
-): Promise<void> {
-  const listing = await listResults(resultSource(context, plan.id), plan.units, selection)
+function list(context: CommandContext, plan: ResultPlan, listings: readonly Listing[], report: FetchReport): void {
+  const failures = new Map(listings.flatMap((one) => one.failures).map((failure) => [failure.unit.unitId, failure]))
+  const listing = {
+    entries: listings.flatMap(({ entries }) => entries),
+    failures: [...failures.values()],
+    unmatched: listings.flatMap(({ unmatched }) => unmatched).map(shownNameOf),
+  }
   const parents = new Set(listing.entries.map(({ entry }) => posix.dirname(entry.name)))
   const shown = listing.entries.filter(({ entry }) => entry.type !== 'directory' || !parents.has(entry.name))
   const source = plan.isArray ? 'element' : 'unit'
@@ -140,17 +149,17 @@ async function list(
     [source]: unitName(unit.index, unit.element),
     status: statusOf(entry),
     size: entry.type === 'file' ? sizeText(entry.bytes) : '-',
-    path: entry.name + suffixOf(entry),
+    path: shownNameOf(entry.name) + suffixOf(entry),
   }))
-  const isSeveral = plan.isArray || plan.unitsCount > 1
+  const isSeveral = plan.isArray || plan.unitsCount > 1 || shown.some(({ unit }) => unit.index > 0)
   if (rows.length > 0) context.output.table(rows, [...(isSeveral ? [source] : []), 'status', 'size', 'path'])
   const files = shown.map(({ unit, entry }) => {
     const { base: _base, isDeclared: _isDeclared, ...fields } = entry
-    return { ...unitFields(unit), ...fields, status: statusOf(entry) }
+    return { ...unitFields(unit), ...fields, name: shownNameOf(entry.name), status: statusOf(entry) }
   })
   report.addListing(plan, listing)
   report.throwIfIncomplete({ files })
-  if (rows.length === 0) context.output.progress('the job has written no files')
+  if (rows.length === 0 && !plan.folder?.isShared) context.output.progress('the job has written no files')
   context.output.document({ files })
 }
 
@@ -158,13 +167,14 @@ function statusOf(entry: ResultEntry): string {
   if (entry.type === 'deleted' || entry.type === 'cache' || entry.type === 'skipped') return entry.type
   if (entry.type === 'file' && entry.isOmitted) return 'unavailable'
   if (entry.isDeclared) return 'declared'
+  if (isScratch(entry.name)) return 'scratch'
   return entry.base ? 'changed' : 'new'
 }
 
 function suffixOf(entry: ResultEntry): string {
   if (entry.type === 'link') return ` -> ${entry.target}`
   if (entry.type === 'skipped') return ` (${entry.reason})`
-  return entry.type === 'directory' || entry.type === 'cache' ? '/' : ''
+  return entry.type === 'directory' || (entry.type === 'cache' && !isScratch(entry.name)) ? '/' : ''
 }
 
 /** Points to `--all` if the job wrote files without declaring them. */

@@ -29,12 +29,18 @@ export function registerResults(program: Command, context: CommandContext): void
     .description('list or download the files that a job wrote')
     .addHelpText(
       'after',
-      examples('get @last', 'get @last --list', "get @last model.pt 'plots/*.png'", 'get @last --all --to results'),
+      examples(
+        'get @last',
+        'get @last --list',
+        "get @last model.pt 'plots/*.png'",
+        'get @last --all --to results',
+        "get @last '~/runs' /tmp/state.ckpt",
+      ),
     )
     .argument('<job>', JOB)
     .argument('[names...]', 'files, directories or patterns (default: all changes to a folder, or else `stage.out`)')
     .option('-l, --list', 'list the files instead of downloading them')
-    .option('-a, --all', 'download everything that the job wrote')
+    .option('-a, --all', 'download everything that the job wrote, also in its HOME and /tmp')
     .option('--merge', 'put all elements and units into one tree instead of a directory each')
     .option('--unit <index>', 'download only from this unit', wholeNumber)
     .option('--attempt <number>', 'download from an earlier attempt', wholeNumber)

@@ -251,7 +251,11 @@ export class BatchLauncher implements BackEnd {
   warningOf(unitId: UnitId, wasKilled = false): string | undefined {
     const directory = this.#units.get(unitId)?.directory
     if (!directory) return undefined
-    return withStrayFilesWarning(directory, wasKilled ? undefined : leftoversWarningIn(directory.stream('stderr')))
+    return withStrayFilesWarning(
+      unitId,
+      directory,
+      wasKilled ? undefined : leftoversWarningIn(directory.stream('stderr')),
+    )
   }
 
   /** Returns the usage that the shim recorded when the unit ended. */

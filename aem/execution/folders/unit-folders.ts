@@ -12,7 +12,7 @@ import {
   type TransferProgress,
 } from '../../data/folders/index.ts'
 import { bytesText, ENVIRONMENT_ARCHIVE, type Snapshot, type UnitOrder, trustDomainOf } from '../../protocol/index.ts'
-import { HOME_NAME } from '../environment.ts'
+import { HOME_NAME } from '../unit-directory.ts'
 import {
   amendBaseline,
   hasBaseline,

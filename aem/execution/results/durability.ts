@@ -1,12 +1,14 @@
 import { lstatSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Flusher } from '../../../lib/common/disk/index.ts'
+import { isScratch } from '../../data/disk/index.ts'
 import { parentOf } from '../../data/folders/index.ts'
 import type { ResultEntries } from '../../data/results/index.ts'
 import { OUTPUT_STREAMS, type UnitOrder } from '../../protocol/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { FLUSHED, isFlushed, mayBeTruncated } from './damage.ts'
 import { SandboxResults } from './sandbox-results.ts'
+import { scratchPathOf } from './scratch.ts'
 
 /** The files in a unit's directory that readers of its logs and results need. */
 const RECORDS: readonly string[] = [
@@ -38,7 +40,7 @@ export async function flushUnit(order: UnitOrder, directory: UnitDirectory, flus
 
 /** Yields the paths to flush. Links and empty records need only their directories. */
 function* pathsOf(order: UnitOrder, directory: UnitDirectory, entries: ResultEntries): Generator<string, void, void> {
-  const { path, work, sandboxParents } = directory
+  const { path, work, tmp, sandboxParents } = directory
   yield* [dirname(path), path]
   // The sandbox of a unit that exits for a checkpoint is archived afterwards, with its baseline.
   for (const name of order.checkpoint ? [...RECORDS, 'baseline', 'baseline-amendments'] : RECORDS)
@@ -47,7 +49,9 @@ function* pathsOf(order: UnitOrder, directory: UnitDirectory, entries: ResultEnt
   yield* [...sandboxParents, work]
   for (const { type, name } of entries) {
     if (type === 'skipped' || type === 'cache') continue
-    if (type === 'file') yield join(work, name)
-    for (let parent = parentOf(name); parent !== ''; parent = parentOf(parent)) yield join(work, parent)
+    const [root, inside] = isScratch(name) ? [tmp, scratchPathOf(name) ?? ''] : [work, name]
+    if (root === tmp) yield tmp
+    if (type === 'file') yield join(root, inside)
+    for (let parent = parentOf(inside); parent !== ''; parent = parentOf(parent)) yield join(root, parent)
   }
 }

@@ -3,6 +3,7 @@ import { basename, dirname, join } from 'node:path'
 import { OUTPUT_STREAMS, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
 import type { Remover } from '../system/index.ts'
 import { UnitDirectory } from '../unit-directory.ts'
+import { walk, WHOLE } from './sandbox-walk.ts'
 
 const MERGED = 'elements'
 /** The directory that stands for all merged elements that wrote nothing. */
@@ -86,5 +87,10 @@ export function currentPath(path: string, work: string): string {
 
 function isBlank(directory: UnitDirectory): boolean {
   const hasFiles = existsSync(join(directory.path, 'results')) || readdirSync(directory.work).length > 0
-  return !hasFiles && OUTPUT_STREAMS.every((stream) => directory.isEmpty(stream))
+  return !hasFiles && !hasScratchFiles(directory) && OUTPUT_STREAMS.every((stream) => directory.isEmpty(stream))
+}
+
+function hasScratchFiles({ tmp }: UnitDirectory): boolean {
+  for (const visit of walk(tmp, WHOLE)) if ('problem' in visit || visit.stats.isFile()) return true
+  return false
 }

@@ -1,5 +1,7 @@
 import { closeSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
+import { isScratch } from '../../data/disk/index.ts'
 import type { UnitOrder } from '../../protocol/index.ts'
 import {
   ENTRIES_COUNT_MAX,
@@ -15,12 +17,16 @@ import { contentsOf, differenceOf } from './changes.ts'
 import { damagedResults, mayBeTruncated, requireWhole } from './damage.ts'
 import { FileOpener } from './open-within.ts'
 import { isCache } from './sandbox-walk.ts'
+import { listScratch, scratchPathOf } from './scratch.ts'
 import type { Selector } from './selector.ts'
 
 /** The results of one unit, in its sandbox or in a backup. */
 export interface UnitResults {
   readonly owner: string
-  /** Returns the unit's changes and then its declared outputs. Caches are expanded if `selector` names them. */
+  /**
+   * Returns the unit's changes, its declared outputs and then its scratch files. Caches are expanded if `selector` names
+   * them, and scratch files may be left out if it cannot select them.
+   */
   entries(selector?: Selector): Promise<ResultEntries>
   /** Yields at most the first `bytes` of a file. */
   read(name: string, bytes: number): AsyncIterable<Uint8Array>
@@ -31,17 +37,40 @@ export class SandboxResults implements UnitResults {
   readonly #order: UnitOrder
   readonly #directory: UnitDirectory
   readonly #opener: FileOpener
+  readonly #scratchOpener: FileOpener
 
   constructor(order: UnitOrder, directory: UnitDirectory) {
     this.owner = order.owner
     this.#order = order
     this.#directory = directory
     this.#opener = new FileOpener(directory.work)
+    this.#scratchOpener = new FileOpener(directory.tmp)
   }
 
   async entries(selector?: Selector): Promise<ResultEntries> {
-    // A job with tasks collects the files of all its units in the first.
-    if (this.#order.tasks && this.#order.index > 0) return []
+    // A job with tasks collects the sandboxes of all its units in the first.
+    const all = this.#order.tasks && this.#order.index > 0 ? new EntryList() : await this.#inSandbox(selector)
+    if (selector && !selector.wantsScratch) return all
+    const room = Math.max(0, ENTRIES_COUNT_MAX - all.length)
+    return all.pushAll(await listScratch(this.#order, this.#directory, room, selector))
+  }
+
+  async *read(name: string, bytes: number): AsyncGenerator<Uint8Array, void, void> {
+    const fd = isScratch(name) ? this.#openScratch(name) : this.#opener.open(name)
+    try {
+      yield* readRange(fd, 0, bytes)
+    } finally {
+      closeSync(fd)
+    }
+  }
+
+  #openScratch(name: string): number {
+    const path = scratchPathOf(name)
+    if (path === undefined) throw new RoostError('RECORD_NOT_FOUND', "it is not one of the unit's files")
+    return this.#scratchOpener.open(path)
+  }
+
+  async #inSandbox(selector: Selector | undefined): Promise<EntryList> {
     const [all, slice] = [new EntryList(), new TimeSlice()]
     const { entries, removedDirectories } = await differenceOf(this.#directory).catch((thrown: unknown) => {
       throw thrown instanceof SyntaxError ? damagedResults('its list of results is unreadable', thrown) : thrown
@@ -59,15 +88,6 @@ export class SandboxResults implements UnitResults {
     const room = Math.max(0, ENTRIES_COUNT_MAX - entries.length)
     await all.pushAll(removed.slice(0, room).map((name): ResultEntry => ({ type: 'deleted', name })))
     return all.pushAll(await this.#declared())
-  }
-
-  async *read(name: string, bytes: number): AsyncGenerator<Uint8Array, void, void> {
-    const fd = this.#opener.open(name)
-    try {
-      yield* readRange(fd, 0, bytes)
-    } finally {
-      closeSync(fd)
-    }
   }
 
   async #declared(): Promise<Iterable<ResultEntry>> {

@@ -1,4 +1,5 @@
 import { RoostError } from '../../../overlay/index.ts'
+import { isScratch } from '../../data/disk/index.ts'
 import { byName, sortEntries, type ResultEntry, type Selection } from '../../data/results/index.ts'
 import { Patterns, patternsFault } from '../staging/index.ts'
 
@@ -15,19 +16,29 @@ export class Selector {
     const fault = patternsFault(patterns)
     if (fault !== undefined) throw new RoostError('USAGE', fault)
     this.#paths = paths && new Set(paths)
-    this.#patterns = patterns.map((pattern) => [pattern, Patterns.of([pattern])])
+    this.#patterns = patterns.map((pattern) => [pattern, Patterns.of([withoutRoot(pattern)])])
     this.#outputs = outputs && Patterns.of(outputs)
+  }
+
+  /** Whether scratch files can be selected. Only absolute paths select them. */
+  get wantsScratch(): boolean {
+    return [...(this.#paths ?? [])].some(isScratch)
   }
 
   /** Returns the requested paths that select an entry, or undefined if it is not selected. */
   match({ type, name, isDeclared }: ResultEntry): readonly string[] | undefined {
+    if (isScratch(name) && (!this.#paths || this.#outputs)) return undefined
     if (this.#outputs)
       return isDeclared && (type === 'skipped' || (type === 'file' && this.#outputs.matches(name))) ? [] : undefined
     // A file such as .git/config could make git run commands on the owner's machine.
     const repository = /^(?:.*?\/)??\.git(?=\/|$)/is.exec(name)?.[0]
     if (repository !== undefined && type !== 'cache' && !this.names(repository)) return undefined
     if (!this.#paths || name === '.') return []
-    const matched = name.split('/').flatMap((_, at, parts) => this.#pathsFor(parts.slice(0, at + 1).join('/')))
+    // The requested files may be in a directory that could not be listed.
+    if (type === 'skipped' && isScratch(name) && this.names(name)) return []
+    const matched = name
+      .split('/')
+      .flatMap((part, at, parts) => (part === '' ? [] : this.#pathsFor(parts.slice(0, at + 1).join('/'))))
     return matched.length > 0 ? matched : undefined
   }
 
@@ -53,7 +64,13 @@ export class Selector {
   }
 
   #pathsFor(name: string): string[] {
-    const patterns = this.#patterns.filter(([, pattern]) => pattern.matches(name)).map(([path]) => path)
+    const patterns = this.#patterns
+      .filter(([path, pattern]) => isScratch(path) === isScratch(name) && pattern.matches(withoutRoot(name)))
+      .map(([path]) => path)
     return this.#paths?.has(name) ? [name, ...patterns] : patterns
   }
+}
+
+function withoutRoot(name: string): string {
+  return isScratch(name) ? name.slice(1) : name
 }

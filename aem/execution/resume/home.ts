@@ -2,16 +2,10 @@ import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
 import { bytesText } from '../../../overlay/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
-import { HOME_NAME } from '../environment.ts'
-import { contentsOf } from '../results/index.ts'
+import { HOME_NAME } from '../unit-directory.ts'
+import { contentsOf, HOME_CACHES, HOME_CREDENTIALS } from '../results/index.ts'
 
 /** Chooses what moves with a job from its temporary home directory. Names are relative to the unit's `tmp`. */
-
-/** Programs rebuild these, and they can be gigabytes. */
-const CACHES = /^\.(cache|nv|triton|npm|vscode-server|cursor-server|(conda|mamba)\/pkgs)(\/|$)|(^|\/)__pycache__(\/|$)/
-/** Saved files are copied to other members' machines, where these must not go. */
-const CREDENTIALS =
-  /^\.(ssh|gnupg|aws|azure|kube|docker|kaggle|netrc|pgpass|pypirc|git-credentials|config\/(gh|gcloud|rclone|roost))(\/|$)/
 
 export interface HomeListing {
   readonly kept: readonly ResultEntry[]
@@ -46,7 +40,7 @@ export async function listHome(tmp: string, bytesMax: number): Promise<HomeListi
 export function isSavedInHome(name: string, type = 'directory'): boolean {
   if (name === HOME_NAME) return type === 'directory'
   const inside = name.slice(HOME_NAME.length + 1)
-  return name.startsWith(`${HOME_NAME}/`) && !CACHES.test(inside) && !CREDENTIALS.test(inside)
+  return name.startsWith(`${HOME_NAME}/`) && !HOME_CACHES.test(inside) && !HOME_CREDENTIALS.test(inside)
 }
 
 /** Returns a name as the job's user would write it. */

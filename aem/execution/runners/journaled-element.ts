@@ -1,8 +1,16 @@
 import { chmodSync, mkdirSync, renameSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
+import { isScratch } from '../../data/disk/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
-import { isCache, listsDeclared, storeResults, type Selector, type UnitResults } from '../results/index.ts'
+import {
+  isCache,
+  listsDeclared,
+  scratchPathOf,
+  storeResults,
+  type Selector,
+  type UnitResults,
+} from '../results/index.ts'
 import { OUTPUT_STREAMS, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
 import { UnitDirectory } from '../unit-directory.ts'
 import type { ExitRecord } from './journal-file.ts'
@@ -31,7 +39,8 @@ export class JournaledElement implements UnitResults {
       const { base: _base, ...file } = entry
       return [{ ...file, isDeclared: true }]
     })
-    return [...this.#changes(selector), ...declared.filter(({ name }) => listsDeclared(this.order, name))]
+    const scratch = this.record.changes.filter(({ name }) => isScratch(name))
+    return [...this.#changes(selector), ...declared.filter(({ name }) => listsDeclared(this.order, name)), ...scratch]
   }
 
   async *read(name: string, bytes: number): AsyncGenerator<Uint8Array, void, void> {
@@ -49,9 +58,11 @@ export class JournaledElement implements UnitResults {
       const inOrder = this.record.changes.toSorted(
         (one, other) => Number(one.type === 'link') - Number(other.type === 'link'),
       )
+      const pathOf = (name: string): string =>
+        isScratch(name) ? join(directory.tmp, scratchPathOf(name) ?? '') : join(directory.work, name)
       for (const { name, type } of inOrder)
-        mkdirSync(join(directory.work, type === 'directory' ? name : dirname(name)), { recursive: true })
-      for (const entry of inOrder) this.#write(join(directory.work, entry.name), entry)
+        mkdirSync(type === 'directory' ? pathOf(name) : dirname(pathOf(name)), { recursive: true })
+      for (const entry of inOrder) this.#write(pathOf(entry.name), entry)
       storeResults(directory, this.#changes())
       directory.markExited(this.record.outcome.code)
       renameSync(directory.path, path)
@@ -69,10 +80,11 @@ export class JournaledElement implements UnitResults {
     utimesSync(path, new Date(), new Date(entry.mtimeMs))
   }
 
-  /** Returns the changes, with one entry for each cache that `selector` does not name. */
+  /** Returns the changes to the sandbox, with one entry for each cache that `selector` does not name. */
   #changes(selector?: Selector): ResultEntry[] {
     const entries = new Map<string, ResultEntry>()
     for (const entry of this.record.changes) {
+      if (isScratch(entry.name)) continue
       const parts = entry.name.split('/')
       const directories = entry.type === 'directory' ? parts : parts.slice(0, -1)
       const cache = parts.slice(0, directories.findIndex(isCache) + 1).join('/')

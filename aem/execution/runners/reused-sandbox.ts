@@ -1,9 +1,8 @@
 import { closeSync, fstatSync, ftruncateSync, openSync } from 'node:fs'
 import type { InputRestorer, UnitFolders } from '../folders/index.ts'
-import { amendBaseline, recordBaseline } from '../results/index.ts'
+import { amendBaseline, recordBaseline, scratchAmong, scratchPathOf } from '../results/index.ts'
 import { listOutputs } from '../staging/index.ts'
-import { HOME_NAME } from '../environment.ts'
-import { warnOfFilesBeside, warnOfHomeFiles } from '../stray-files.ts'
+import { isNotable, warnOfFilesBeside } from '../stray-files.ts'
 import type { Unit } from '../unit.ts'
 import { readAt, type ExitRecord } from './journal-file.ts'
 import { ReusedTree } from './reused-tree.ts'
@@ -41,25 +40,35 @@ export class ReusedSandbox {
     return new ReusedSandbox(unit, folders, await ReusedTree.scan(work), await ReusedTree.scan(tmp))
   }
 
-  /** Reads what the last element has left. Throws if it has to keep the sandbox. */
-  async collect(touched: readonly string[] | undefined): Promise<Collected> {
+  /**
+   * Reads what the last element has left. Throws if it has to keep the sandbox. A journal has no warnings, so an element
+   * with scratch files also keeps it if `claimWarning` returns true.
+   */
+  async collect(touched: readonly string[] | undefined, claimWarning: () => boolean): Promise<Collected> {
     const [work, tmp] = [this.work.findChanges(touched), this.#tmp.findChanges()]
     if (tmp.inputs.length > 0) throw new Error('the temporary directory has lost an entry')
-    if (tmp.found.some(({ name }) => name.startsWith(HOME_NAME)) && warnOfHomeFiles(this.#unit))
-      throw new Error('the home directory has files')
+    const scratch = scratchAmong(this.#unit.order, this.#unit.directory!.tmp, tmp.found)
+    if (scratch.some(isNotable) && claimWarning()) throw new Error('the job must be warned of its scratch files')
     if (warnOfFilesBeside(this.#unit)) throw new Error('there are files beside the sandbox')
     const logBytes = [fstatSync(this.#logs[0]).size, fstatSync(this.#logs[1]).size] as const
     const rewritten = await this.#folders.findRewritten(this.#unit, work.found)
-    const { entries, contents } = this.work.read(work, ELEMENT_BYTES_MAX - logBytes[0] - logBytes[1], rewritten)
+    const scratchFiles = scratch.filter((entry) => entry.type === 'file')
+    const takenBytes = scratchFiles.reduce((sum, { bytes }) => sum + bytes, logBytes[0] + logBytes[1])
+    const { entries, contents } = this.work.read(work, ELEMENT_BYTES_MAX - takenBytes, rewritten)
     const written = this.#logs.map((fd, at) => ({ fd, bytes: logBytes[at]! })).filter(({ bytes }) => bytes > 0)
-    const data = [...written.map(({ fd, bytes }) => readAt(fd, bytes, 0)), ...contents]
+    const data = [
+      ...written.map(({ fd, bytes }) => readAt(fd, bytes, 0)),
+      ...contents,
+      ...scratchFiles.map(({ name, bytes }) => this.#tmp.readFile(scratchPathOf(name)!, bytes)),
+    ]
     const reset = async (): Promise<void> => {
       for (const { fd } of written) ftruncateSync(fd)
       this.#tmp.remove(tmp)
       this.work.remove(work)
       for (const name of work.inputs) await this.#restore(name)
     }
-    return { logBytes, changes: entries, declared: await this.#listDeclared(entries), data, reset }
+    const declared = await this.#listDeclared(entries)
+    return { logBytes, changes: [...entries, ...scratch], declared, data, reset }
   }
 
   /** Replaces the last element's own inputs with those of the next. */

@@ -102,7 +102,11 @@ export class ReusedTree {
       if (!found.some((one) => one.name === name)) entries.push(deletionOf(name, this.#inputs.get(name)!.stamp))
     const files = entries.filter((entry) => entry.type === 'file')
     if (files.reduce((sum, { bytes }) => sum + bytes, 0) > bytesMax) throw new Error('the results are too large')
-    return { entries, contents: files.map(({ name, bytes }) => this.#at(name, (path) => readFile(path, bytes))) }
+    return { entries, contents: files.map(({ name, bytes }) => this.readFile(name, bytes)) }
+  }
+
+  readFile(name: string, bytes: number): Uint8Array {
+    return this.#at(name, (path) => readFile(path, bytes))
   }
 
   /** Removes the new and changed entries. */

@@ -38,6 +38,7 @@ export class RunnerPool implements RangeJournal, RunnerOwner {
   readonly #timer = setInterval(() => this.#retireIdle(), IDLE_MS).unref()
   #endedCount = 0
   #wastedCount = 0
+  #hasWarned = false
 
   constructor(id: UnitId, file: JournalFile, host: RunnerPoolHost) {
     this.id = id
@@ -111,6 +112,12 @@ export class RunnerPool implements RangeJournal, RunnerOwner {
     this.#unsettled.set(unitId, record.outcome)
     this.#host.onRecorded(record, data)
     this.#endedCount++
+  }
+
+  claimWarning(): boolean {
+    const isFirst = !this.#hasWarned
+    this.#hasWarned = true
+    return isFirst
   }
 
   onIdle(runner: Runner): void {

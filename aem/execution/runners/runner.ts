@@ -36,6 +36,8 @@ export interface RunnerHost {
 export interface RunnerOwner {
   readonly id: UnitId
   record(unitId: UnitId, record: ExitRecord, data: readonly Uint8Array[]): void
+  /** Returns true the first time that it is called. */
+  claimWarning(): boolean
   onIdle(runner: Runner): void
   /** Is called once, when the runner will take no further element. */
   onSpent(runner: Runner): void
@@ -196,7 +198,7 @@ export class Runner implements RunnerHooks {
     const { code, usage: reported, touched } = await this.#link!.run({ startsWatching })
     const wallMs = Math.round(performance.now() - beganMs)
     const usage = { wallMs, ...meter.measure(reported) }
-    const { data, reset, ...collected } = await sandbox.collect(touched)
+    const { data, reset, ...collected } = await sandbox.collect(touched, () => this.#owner.claimWarning())
     if (this.#isSpent || meter.hasOomKill) return this.retire()
     const empty = OUTPUT_STREAMS.filter((_, at) => collected.logBytes[at] === 0)
     const outcome = { code, startedAtMs, endedAtMs: startedAtMs + wallMs, usage, empty }

@@ -12,6 +12,6 @@ export function scriptOf(run: string | readonly string[]): string | undefined {
 }
 
 /** A submitted script is wrapped in a launcher, which takes the script's text and then its arguments. */
-function isLauncher(run: string | readonly string[]): boolean {
+export function isLauncher(run: string | readonly string[]): boolean {
   return run[3] === 'script' && run[2]?.includes('>"$TMPDIR/$0"') === true
 }

@@ -84,9 +84,8 @@ export type UnitEnd = {
 export const LEFTOVERS_WARNING =
   'background processes outlived the command and were killed, which counts as a failure; end the command with `wait` to let them finish, or pass `--background kill` if they do not matter'
 
-/** The warning for files that a unit has left outside its sandbox. Other members can read it, so it names no file. */
-export const STRAY_FILES_WARNING =
-  'files that the job wrote to HOME or beside its folder are not fetched; `roost logs` names them'
+/** Ends the warnings for files that a unit has left outside its sandbox. The log stores them, so they name no file. */
+export const STRAY_FILES_WARNING = 'are not fetched; `roost logs` names them'
 
 export const unitEndFields = {
   exit: unitExit,

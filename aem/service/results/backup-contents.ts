@@ -1,3 +1,4 @@
+import { isScratch } from '../../data/disk/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
 import { EntryList, sha256Of, type FileEntry, type ResultEntries, type ResultEntry } from '../../data/results/index.ts'
 import type { UnitResults } from '../../execution/index.ts'
@@ -12,19 +13,27 @@ export interface BackupContents {
   /** The files whose contents are stored. A file that is both changed and declared is stored once. */
   readonly files: Iterable<FileEntry>
   readonly filesBytes: number
-  /** Whether every file fits and could be read. */
+  /** Whether every file fits and could be read. Scratch files do not count, because they are often large and unwanted. */
   readonly isComplete: boolean
 }
 
-/** Chooses the smallest files that fit into `bytesMax`, and hashes them. */
-export async function fitFiles(results: UnitResults, bytesMax: number): Promise<BackupContents> {
+/**
+ * Chooses the smallest files that fit into `bytesMax`, and hashes them. Scratch files get only the room that the others
+ * and `reservedBytes` leave.
+ */
+export async function fitFiles(results: UnitResults, bytesMax: number, reservedBytes = 0): Promise<BackupContents> {
   const [listed, table, slice] = [await results.entries(), new FileTable(), new TimeSlice()]
+  let mainCount = 0
   for (const entry of listed) {
     if (entry.type === 'file') table.set(entry.name, entry.bytes)
+    if (entry.type === 'file' && !isScratch(entry.name)) mainCount = table.sizes.length
     if (slice.isOver) await slice.next()
   }
   const { sizes } = table
-  const fits = chooseSmallest(sizes, bytesMax)
+  const fits = new Uint8Array(sizes.length)
+  fits.set(chooseSmallest(sizes.subarray(0, mainCount), bytesMax))
+  const mainBytes = sizes.reduce((sum, bytes, at) => sum + bytes * fits[at]!, 0)
+  fits.set(chooseSmallest(sizes.subarray(mainCount), bytesMax - mainBytes - reservedBytes), mainCount)
   const hashes = Buffer.alloc(sizes.length * SHA256_BYTES)
   const failures = new Map<number, string>()
   const [entries, files] = [new EntryList(), new EntryList()]
@@ -52,7 +61,8 @@ export async function fitFiles(results: UnitResults, bytesMax: number): Promise<
   }
   for (const found of listed) {
     const entry = found.type === 'file' ? await fit(found) : found
-    if ((entry.type === 'file' && entry.isOmitted) || (entry.type === 'skipped' && entry.isError)) isComplete = false
+    const isMissing = (entry.type === 'file' && entry.isOmitted) || (entry.type === 'skipped' && entry.isError)
+    if (isMissing && !isScratch(entry.name)) isComplete = false
     entries.push(entry)
     if (slice.isOver) await slice.next()
   }

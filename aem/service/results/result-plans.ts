@@ -78,6 +78,7 @@ export class ResultPlans {
       isArray: job.array !== undefined,
       reason: job.reason,
       units: units.filter(({ index }) => index === 0 || !runsOnce),
+      ...(runsOnce && { otherUnits: units.filter(({ index }) => index > 0) }),
       unitsCount: runsOnce ? 1 : job.units.length || (description?.nodes ?? 1),
       ...(description && { outputs: out, after: results }),
       // The outputs of a batch script include its logs, which it may have moved.

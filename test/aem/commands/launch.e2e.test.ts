@@ -462,6 +462,21 @@ test.each([
     expect((await project.sh(`roost ${command}`)).stderr.match(/are not fetched/g), command).toHaveLength(1)
 })
 
+test('files in HOME and /tmp arrive only on request, in their own directories, and reach no later job', async () => {
+  const project = new Project(owner, { input: '' })
+  const write = 'mkdir ~/runs; echo model >~/runs/a.pt; echo state >/tmp/state; echo out >out'
+  expect((await project.sh(`roost run ${REMOTE} --here '${write}'`)).stderr).toMatch(/`roost get \w+ '~' \/tmp`/)
+  expect((await project.sh('roost get @last --list')).stdout).toMatch(/ out\n.* \/tmp\/state\n.* ~\/runs\/a.pt\n$/)
+  expect((await project.sh('roost get @last; ls')).stdout).toBe('out\ninput\nout\n')
+  const id = JSON.parse((await project.sh('roost show @last --json')).stdout).id
+  const later = await project.sh(`roost run ${REMOTE} --here --after ${id} 'find . ~ -type f | sort'`)
+  expect(later.stdout).toBe('./input\n./out\n')
+  expect((await project.sh(`roost get ${id} '~/*/*.pt' --to one`)).stdout).toBe('one/roost-home/runs/a.pt\n')
+  expect((await project.sh(`roost get ${id} /tmp/other`)).status).not.toBe(0)
+  expect(await project.sh(`roost get ${id} --all`)).toMatchObject({ status: 0, stderr: '' })
+  expect(['roost-home/runs/a.pt', 'roost-tmp/state'].map((name) => project.read(name))).toEqual(['model\n', 'state\n'])
+})
+
 test.each([
   ['parts/*', 'created 1 file (parts/ac)'],
   [{ lines: 'list' }, 'rewrote list'],

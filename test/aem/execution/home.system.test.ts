@@ -69,13 +69,16 @@ test('the least recently used cache goes first, and one in use only if it must',
   expect(await started.exitOf(busy.unitId)).toEqual({ kind: 'exited', code: 0 })
 })
 
-test('files left in HOME are named once, except caches and settings', async () => {
+test('files left in HOME and $TMPDIR are named once, except caches, settings and locks', async () => {
   const started = startWithCaches()
-  const order = orderFor('cd; mkdir out .config .runs; touch out/model.pt .runs/log .config/a .cache/b', { folder })
+  const inHome = 'cd; mkdir out .config .runs; touch out/model.pt .runs/log .config/a .cache/b'
+  const inTmp = 'cd $TMPDIR; mkdir pip-1; touch lock; echo 1 | tee state pip-1/a'
+  const order = orderFor(`${inHome}; ${inTmp}`, { folder })
   await run(started, order)
   await startLauncher({ root: started.root }).launcher.recover()
-  expect(text(started, order.unitId, 'stderr').match(/not fetched: .*/g)).toEqual([
-    'not fetched: ~/out/model.pt, ~/.runs/log',
+  expect(text(started, order.unitId, 'stderr').match(/not fetched: .*|`.*`/g)).toEqual([
+    'not fetched: ~/out/model.pt, /tmp/state, ~/.runs/log',
+    `\`roost get ${order.jobId} '~' /tmp\``,
   ])
 })
 

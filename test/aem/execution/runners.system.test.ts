@@ -57,6 +57,19 @@ describe.each([{ name: 'no isolation', isolator: undefined }, ...isolators])('ru
       expect([warnings, output(3)]).toEqual([[null, ['not fetched: ../results/a'], null], 'work\n'])
     })
 
+  test('scratch files go into the journal, and only the first element with any keeps its sandbox', async () => {
+    const write = 'ls $TMPDIR ~; mkdir $TMPDIR/pip-1; echo $ROOST_ARRAY_INDEX | tee ~/a $TMPDIR/pip-1/c >$TMPDIR/b'
+    const { run, id, launcher } = await open([write, write, write], { folder: { here: true } })
+    for (const index of [1, 2, 3]) expect(await run(index)).toEqual({ kind: 'exited', code: 0 })
+    expect(launcher.warningOf(id(1))).toContain('--all')
+    expect([1, 2, 3].map((index) => launcher.journals!.find(id(index)) !== undefined)).toEqual([false, true, true])
+    const extracted = new SandboxResults(launcher.orderOf(id(3))!, launcher.directoryOf(id(3)))
+    for (const results of [launcher.journals!.find(id(3))!, extracted]) {
+      expect([...(await results.entries())].map(({ name }) => name).sort()).toEqual(['/tmp/b', '/~/a'])
+      for (const name of ['/tmp/b', '/~/a']) expect(await textOf(results.read(name, 9))).toBe('3\n')
+    }
+  })
+
   const inputs = (count: number) =>
     Array.from({ length: count }, (_, at) => ({ name: `in/${at}`, bytes: 5, sha256: hash('sha256', 'input') }))
 

@@ -4,6 +4,7 @@ import { FILES_PER_REQUEST_MAX, UNITS_PER_REQUEST_MAX } from '../../../data/resu
 const peerId = z.string().regex(/^\w{40,64}$/)
 const node = peerId.openapi({ description: 'The node that ran the units.' })
 const unitId = z.string().max(64)
+const units = z.array(z.object({ unitId, node, index: z.int(), element: z.int().optional(), hasExited: z.boolean() }))
 const path = z.string().max(4_096)
 const paths = z.array(path).max(10_000).optional()
 const submission = z.base64().optional().openapi({
@@ -19,9 +20,10 @@ export const resultPlanSchema = z
     hasEnded: z.boolean(),
     isArray: z.boolean(),
     reason: z.string(),
-    units: z
-      .array(z.object({ unitId, node, index: z.int(), element: z.int().optional(), hasExited: z.boolean() }))
-      .openapi({ description: 'The units that have started.' }),
+    units: units.openapi({ description: 'The units that have started.' }),
+    otherUnits: units
+      .optional()
+      .openapi({ description: 'The further units of a job with tasks. Their only results are in HOME and /tmp.' }),
     unitsCount: z.int().openapi({ description: 'How many units of the job, or of each element, write results.' }),
     missingCount: z
       .int()
@@ -44,7 +46,10 @@ export const resultPlanSchema = z
 export const resultListRequestSchema = z.object({
   node,
   unitIds: z.array(unitId).max(UNITS_PER_REQUEST_MAX),
-  paths: paths.openapi({ description: 'Selects these files, directories and patterns.' }),
+  paths: paths.openapi({
+    description:
+      "Selects these files, directories and patterns. Paths below `/~` and `/tmp` select from a unit's HOME and /tmp.",
+  }),
   outputs: paths.openapi({ description: "The job's `stage.out`, to select only the files that it declares." }),
   hashes: z.boolean().optional().openapi({ description: "Adds each file's SHA-256." }),
   submission,
