@@ -41,7 +41,7 @@ export { BOOT_ID, RUNNER_NAME, UnitDirectory } from './unit-directory.ts'
 export { parseUserIds, USER_IDS_DEFAULT, type UserIds } from './user-ids.ts'
 export { NOT_SAVED_NAME } from './process-checkpointers.ts'
 export { keptFrom, requireKept } from './output-rotation.ts'
-export { readSecrets } from './unit-secrets.ts'
+export { readSecrets, removeSecrets } from './unit-secrets.ts'
 export { Environments } from './environments/index.ts'
 export {
   discardBaseline,

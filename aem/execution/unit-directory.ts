@@ -154,6 +154,12 @@ export class UnitDirectory {
     await this.#replace('order', orderText(order))
   }
 
+  /** Replaces the order of an ended unit durably, and keeps the boot in which it ran. */
+  async rewriteOrder(order: UnitOrder): Promise<void> {
+    const record = JSON.parse(readFileSync(this.#file('order'), 'utf8')) as object
+    await writeFileAtomic(this.#file('order'), JSON.stringify({ ...record, order: storedOrderOf(order) }))
+  }
+
   writeOrderSync(order: UnitOrder): void {
     writeFileAtomicSync(this.#file('order'), orderText(order), { sync: false })
   }

@@ -387,7 +387,9 @@ export class UnitSetup {
     const { cipher, log } = this.#dependencies
     try {
       if (unit.order.envFrom && unit.directory) unit.environment = readBuiltEnvironment(unit.directory)
-      if (unit.order.secrets && unit.directory) unit.secrets = readSecrets(unit.directory, cipher)
+      // An ended unit may have lost its secrets already.
+      if (unit.order.secrets && unit.directory && !unit.directory.readExit())
+        unit.secrets = readSecrets(unit.directory, cipher)
     } catch (cause) {
       log.warn({ unit: unit.order.unitId, cause }, 'failed to restore the variables of a unit')
     }

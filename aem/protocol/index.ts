@@ -157,6 +157,8 @@ export {
   type Size,
   type StateNames,
   type UnitEvent,
+  hasVolumeKeys,
+  withoutVolumeKeys,
   type UnitOrder,
   type UnitStatus,
   type UnitView,

@@ -75,6 +75,13 @@ export class Database {
     return this.#level.keys(range).all()
   }
 
+  /** Rewrites the files that hold a range of keys, which drops its overwritten and deleted values. */
+  async compact(from: string, to: string): Promise<void> {
+    await this.#untilReadable()
+    // The types of `level` leave out what only its implementation for Node.js has.
+    await (this.#level as unknown as { compactRange(from: string, to: string): Promise<void> }).compactRange(from, to)
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true
     // LevelDB waits only for the writes that it has been given.

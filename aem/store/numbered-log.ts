@@ -55,6 +55,21 @@ export class NumberedLogs<Entry extends Numbered> {
     }
   }
 
+  /** Overwrites an entry that exists. */
+  async replace(id: string, entry: Entry): Promise<void> {
+    try {
+      await this.#database.write([{ type: 'put', key: this.#key(id, entry.number), value: encode(entry) }])
+    } catch (thrown) {
+      throw storeError(thrown, `the log of ${id} could not be written`)
+    }
+  }
+
+  /** Removes the overwritten entries of these logs from the database's files. */
+  async compact(ids: readonly string[]): Promise<void> {
+    const keys = ids.flatMap((id) => [this.#key(id, 0), this.#end(id)]).sort()
+    if (keys.length > 0) await this.#database.compact(keys[0]!, keys.at(-1)!)
+  }
+
   /** Reads entries starting at `fromNumber`. Throws `STORE_FAILED` if one is corrupt or the log has a gap. */
   async read(id: string, fromNumber: number, limit = Infinity): Promise<readonly Entry[]> {
     const rows = await this.#rows({ gte: this.#key(id, fromNumber), lt: this.#end(id), limit })

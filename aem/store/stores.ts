@@ -1,14 +1,8 @@
-import {
-  parseJobEvent,
-  parseUnitEvent,
-  type JobEvent,
-  type JobStore,
-  type UnitEvent,
-  type UnitStore,
-} from '../protocol/index.ts'
+import { parseJobEvent, type JobEvent, type JobStore } from '../protocol/index.ts'
 import type { Database } from './database.ts'
 import type { InputFiles } from '../data/store/index.ts'
 import { NumberedLogs } from './numbered-log.ts'
+import { UnitLogs } from './unit-logs.ts'
 
 /** Opens the store for unreplicated job logs. */
 export function openJobLogs(database: Database): JobStore {
@@ -34,12 +28,6 @@ export function withInputs(logs: JobStore, inputs: InputFiles): JobStore {
 }
 
 /** Opens the store for the logs of this node's units. */
-export function openUnitStore(database: Database): UnitStore {
-  const logs = new NumberedLogs<UnitEvent>(database, 'unit', parseUnitEvent)
-  return {
-    append: (unitId, events) => logs.append(unitId, events),
-    read: (unitId, fromNumber) => logs.read(unitId, fromNumber),
-    list: () => logs.list(),
-    remove: (unitId) => logs.remove(unitId),
-  }
+export function openUnitStore(database: Database): UnitLogs {
+  return new UnitLogs(database)
 }

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { quoted } from '../system/index.ts'
+import { MASKED_SECRETS_FILE } from '../unit-secrets.ts'
 
 /** Subtracts the second file's numbers from the first's, and prints the bytes as octal escapes. */
 const UNMASK = String.raw`NR == FNR { masked[FNR] = $1; next } { printf "\\%03o", (masked[FNR] + 256 - $1) % 256 }`
@@ -15,7 +16,7 @@ export function maskSecrets(directory: string, variables: Readonly<Record<string
   const clear = Buffer.from(exportCommands(variables))
   if (clear.length === 0) return ''
   const pad = randomBytes(clear.length)
-  const file = join(directory, 'masked-secrets')
+  const file = join(directory, MASKED_SECRETS_FILE)
   writeFileSync(file, `${clear.map((byte, index) => byte + pad.readUInt8(index)).join('\n')}\n`, { mode: 0o600 })
   // printf is built into the shell, so the values appear in no process's arguments.
   return `ROOST_UNMASKED=$(printf '%s\\n' ${pad.join(' ')} | awk ${quoted(UNMASK)} ${quoted(file)} -) || exit

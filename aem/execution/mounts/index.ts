@@ -1,2 +1,2 @@
-export { hostViewOf, readMountRecord, volumeFileOf } from './mount-record.ts'
+export { hostViewOf, readMountRecord, removeMountKeys, volumeFileOf } from './mount-record.ts'
 export { UnitMounts } from './unit-mounts.ts'

@@ -29,6 +29,12 @@ export function writeMountRecord(directory: UnitDirectory, record: MountRecord):
   recordFile(directory).writeSync(record)
 }
 
+/** Removes the grants of encrypted volumes from the record of a unit that has ended. */
+export function removeMountKeys(directory: UnitDirectory): void {
+  const record = readMountRecord(directory)
+  if (record) writeMountRecord(directory, { ...record, grants: record.grants.filter(({ key }) => key === undefined) })
+}
+
 function recordFile({ path }: UnitDirectory): StateFile<MountRecord> {
   return new StateFile({
     path: join(path, 'mounts'),

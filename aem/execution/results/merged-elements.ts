@@ -73,6 +73,13 @@ export function listMergedElements(unitId: UnitId, path: string): UnitId[] {
     : []
 }
 
+/** Lists the directories of the elements that were merged into a unit's directory. */
+export function mergedDirectoriesIn({ path }: UnitDirectory): UnitDirectory[] {
+  const parent = join(path, MERGED)
+  const entries = existsSync(parent) ? readdirSync(parent, { withFileTypes: true }) : []
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => new UnitDirectory(join(parent, name)))
+}
+
 /** Translates an absolute path that a unit wrote down. It may have seen `work` at another path, or before a merge. */
 export function currentPath(path: string, work: string): string {
   if (!path.startsWith('/')) return path

@@ -8,7 +8,7 @@ import { requireKept } from '../output-rotation.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { openWithin } from './open-within.ts'
 import type { BorrowedFile, GridFiles } from '../../../overlay/contract/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
+import { RoostError, type KeyedVolumeGrant } from '../../../overlay/index.ts'
 import { readMountRecord, volumeFileOf } from '../mounts/index.ts'
 import { currentPath } from './merged-elements.ts'
 import { withoutShortTmp } from '../short-tmp.ts'
@@ -53,6 +53,8 @@ export class UnitLog {
   readonly #files: GridFiles | undefined
   readonly #closing = new AbortController()
   #volumeFile: BorrowedFile | undefined
+  /** Is kept for the whole read, because the record loses its keys once the unit has ended. */
+  #grant: KeyedVolumeGrant | undefined
 
   /** Without `files`, a file in one of the unit's mounts is named but not read. */
   constructor(order: UnitOrder, directory: UnitDirectory, stream: OutputStream, files?: GridFiles) {
@@ -153,10 +155,10 @@ export class UnitLog {
   async #reopenInVolume(): Promise<void> {
     const marker = this.#findMarker(fstatSync(this.#fd).size)
     const mounted = marker && volumeFileOf(this.#order, this.#directory, marker.file)
-    const grant = mounted && readMountRecord(this.#directory)?.grants.find(({ volume }) => volume === mounted.volume)
-    if (!grant) return
+    this.#grant ??= mounted && readMountRecord(this.#directory)?.grants.find(({ volume }) => volume === mounted.volume)
+    if (!mounted || !this.#grant) return
     this.#volumeFile = await this.#files
-      ?.borrow(this.#order.owner, grant)
+      ?.borrow(this.#order.owner, this.#grant)
       .open(mounted.path)
       .catch((thrown: NodeJS.ErrnoException) => {
         if (thrown.code !== 'ENOENT') throw thrown

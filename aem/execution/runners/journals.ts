@@ -7,6 +7,7 @@ import {
   elementOrderOf,
   submittedIdOf,
   unitIdOf,
+  withoutVolumeKeys,
   type JobId,
   type JournaledOutcome,
   type RangeJournal,
@@ -53,8 +54,10 @@ export class Journals {
     this.#host = host
   }
 
-  async open(id: UnitId, order: UnitOrder): Promise<RangeJournal | undefined> {
-    if (!suitsRunners(order)) return undefined
+  async open(id: UnitId, template: UnitOrder): Promise<RangeJournal | undefined> {
+    if (!suitsRunners(template)) return undefined
+    // A journal outlives its job, and only the runners use volumes.
+    const order = withoutVolumeKeys(template)
     const file = await JournalFile.create(join(this.#host.root, id + JOURNAL_SUFFIX), order).catch(
       (thrown: unknown) => {
         throw diskError(thrown, 'cannot create a journal for array elements', 'STORE_FAILED')

@@ -120,6 +120,8 @@ export {
   inputFiles,
   type InputFile,
   type PeerList,
+  hasVolumeKeys,
+  withoutVolumeKeys,
   type UnitOrder,
 } from './unit-order.ts'
 export { isAuthenticRecord, KEPT_COUNT_MAX, recordOf, usageRecord, type UsageRecord } from './usage-record.ts'

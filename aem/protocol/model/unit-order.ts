@@ -348,3 +348,14 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
 export function spansNodes({ tasks, count }: UnitOrder): boolean {
   return tasks !== undefined && count > 1
 }
+
+export function hasVolumeKeys({ loans = [] }: UnitOrder): boolean {
+  return loans.some(({ key }) => key !== undefined)
+}
+
+/** Returns an order without the grants of encrypted volumes, and without the signed submission, which repeats them. */
+export function withoutVolumeKeys(order: UnitOrder): UnitOrder {
+  if (!hasVolumeKeys(order)) return order
+  const { statement: _statement, loans = [], ...rest } = order
+  return { ...rest, loans: loans.filter(({ key }) => key === undefined) }
+}

@@ -7,7 +7,11 @@ import { lendingHoursOf, offerAttributes, offerOf } from '../attribute-offer.ts'
 import { GUEST_CHECK_MS } from '../lending/index.ts'
 import { offerMetrics } from '../metrics.ts'
 import { endJobsOfRemovedMembers } from '../removed-members.ts'
+import { JobSecretSweep, UnitSecretSweep } from '../staging/index.ts'
 import type { Parts } from './assemble.ts'
+
+/** How often the secrets of ended jobs and units are looked for. */
+const SECRET_SWEEP_MS = 10_000
 
 /** Takes up the jobs and units of an earlier run, and opens the scheduler to requests. */
 export async function recover(parts: Parts, ports: JobPorts): Promise<void> {
@@ -31,7 +35,17 @@ export async function startUpkeep(parts: Parts): Promise<void> {
   void records.refresh()
   if ((await archive.ids('', 1)).length > 0) records.announceNode()
   void gpus?.refresh()
+  const jobSecrets = new JobSecretSweep({
+    inputs: parts.inputs,
+    controlled: (jobId) => agent.view(jobId),
+    logged: (jobId) => parts.logGroups.view(jobId),
+    look: (jobId) => parts.remoteJobs.look(jobId),
+    clock: host.runtime,
+  })
+  const unitSecrets = new UnitSecretSweep(parts.units, launcher)
   const tasks = [
+    startTask(host, { name: 'job secret removal', intervalMs: SECRET_SWEEP_MS }, (fail) => jobSecrets.run(fail)),
+    startTask(host, { name: 'unit secret removal', intervalMs: SECRET_SWEEP_MS }, (fail) => unitSecrets.run(fail)),
     startTask(host, { name: 'job archive trimming', intervalMs: 3_600_000, firstDelayMs: 0 }, () => archive.trim()),
     startTask(host, { name: 'job database reserve', ...LOG_RESERVE }, () =>
       reserveLogSpace(join(host.dataDir, 'database')),

@@ -1,12 +1,6 @@
 import { join } from 'node:path'
 import { CheckpointFiles, InputFiles } from '../../data/store/index.ts'
-import {
-  forgetRestoredUnits,
-  stopRestoredJobs,
-  LocalJobStore,
-  type ControllerStore,
-  type UnitStore,
-} from '../../protocol/index.ts'
+import { forgetRestoredUnits, stopRestoredJobs, LocalJobStore, type ControllerStore } from '../../protocol/index.ts'
 import { DiskCipher } from '../../secrets/index.ts'
 import {
   DiskArchive,
@@ -20,6 +14,7 @@ import {
   UsageLedger,
   withArchive,
   withInputs,
+  type UnitLogs,
 } from '../../store/index.ts'
 import { forgetOldJobs } from '../forget-old-jobs.ts'
 import type { Basis } from './basis.ts'
@@ -31,7 +26,7 @@ export interface Stores {
   readonly jobLogs: ReturnType<typeof openJobLogs>
   readonly localJobs: LocalJobStore
   readonly archive: DiskArchive
-  readonly units: UnitStore
+  readonly units: UnitLogs
   readonly registry: ControllerStore
   readonly ledger: UsageLedger
   readonly cursorStore: NoticeCursorStore

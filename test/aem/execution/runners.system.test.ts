@@ -90,7 +90,14 @@ describe.each([{ name: 'no isolation', isolator: undefined }, ...isolators])('ru
       new SandboxResults(launcher.orderOf(id(1))!, launcher.directoryOf(id(1))),
     ]) {
       const entries = [...(await results.entries())].map(({ type, name }) => `${type} ${name}`)
-      expect(entries.sort()).toEqual(['cache in/d/.cache', 'directory in/d', 'file in/d/é', 'file in/d/é', 'link link'])
+      expect(entries.sort()).toEqual([
+        'cache in/d/.cache',
+        'directory in/d',
+        'file /tmp/left',
+        'file in/d/é',
+        'file in/d/é',
+        'link link',
+      ])
       expect(await textOf(results.read('in/d/é', 100))).toBe('one\n')
     }
     await launcher.forget(journal.id)
