@@ -220,7 +220,7 @@ async function streamLogs(client: CommandContext, name: string, query: LogsQuery
   const isDisplay = wanted === 'stderr'
   const context = {
     ...client,
-    output: { ...client.output, isDisplay, write, progress, drained: () => reply.drained() },
+    output: { ...client.output, json: false, isDisplay, write, progress, drained: () => reply.drained() },
   }
   if (follow) {
     const job = await ownJob(client, name, query.unit)

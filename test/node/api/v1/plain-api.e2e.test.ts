@@ -68,6 +68,23 @@ describe('curl', () => {
     expect(await curl(`/jobs/${id}/logs`)).toContain(numbers.map((number) => `${number} ${number}`).join(' '))
   })
 
+  test.each([
+    ['repeats its output', 'same', 'same\nend\n', false],
+    ['prints something else', '$ROOST_ATTEMPT', '1\n2\nend\n', true],
+  ])('gives a follower one output, or an error, if a retry %s', async (_, word, expected, fails) => {
+    const run = `trap 'exit 1' USR1; echo ${word}; while [ $ROOST_ATTEMPT = 1 ]; do sleep 0.1; done; echo end`
+    const job = await grid.submit({ run, retry: { exit: 1 } })
+    let output = ''
+    const follow = async (): Promise<void> => {
+      for await (const chunk of job.follow({ stream: 'stdout' })) {
+        if (output === '') await job.signal('USR1')
+        output += chunk
+      }
+    }
+    const [{ status }] = await Promise.allSettled([follow()])
+    expect([output, status]).toEqual([expected, fails ? 'rejected' : 'fulfilled'])
+  })
+
   test('follows output that is larger than any buffer', async () => {
     const { id } = await call('/jobs', { job: { run: 'seq 500000' } })
     const expected = Array.from({ length: 500_000 }, (_, index) => `${index + 1}\n`).join('')
