@@ -23,10 +23,14 @@ export {
   packSandbox,
   Patterns,
   patternsFault,
+  HoldersDown,
+  HolderWait,
+  waitForHolders,
   type FetchInput,
   type FetchSaved,
   type FileSource,
   type SandboxSource,
+  type Waiter,
 } from './staging/index.ts'
 export { ExecSession, onceIsolated, startSession, type RunningUnit, type ExecOutput } from './exec/index.ts'
 export { SharedFileSystems, type FolderAccess } from './folders/index.ts'

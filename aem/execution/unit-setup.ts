@@ -22,13 +22,14 @@ import { claimTerminalPrefix, connectInside, consolePrefix, consoleRefusal, crea
 import {
   fetchInputs,
   fetchRemoteInputs,
-  INPUTS_TIMEOUT_MS,
   ItemLists,
   Staging,
   unpackSandbox,
+  waitForHolders,
   type FetchInput,
   type FetchSaved,
   type SandboxSource,
+  type Waiter,
 } from './staging/index.ts'
 import { destroyTicket, ticketVariables, type KerberosTickets } from './kerberos/index.ts'
 import { hostWatchPrefix, isolatedWatchPrefix } from './exit-watch.ts'
@@ -94,7 +95,12 @@ export interface SetupDependencies {
   /** Required to stage files from other jobs. */
   readonly sandboxSource?: SandboxSource
   /** Required to stage the results of earlier jobs. */
-  readonly inheritResults?: (order: UnitOrder, directory: UnitDirectory, signal: AbortSignal) => Promise<void>
+  readonly inheritResults?: (
+    order: UnitOrder,
+    directory: UnitDirectory,
+    signal: AbortSignal,
+    waiter: Waiter,
+  ) => Promise<void>
   /** Required to stage files from volumes. */
   readonly files?: GridFiles | undefined
   /** Whether the machine's owner lets units mount volumes. */
@@ -175,7 +181,9 @@ export class UnitSetup {
 
   /** Creates the sandbox from input files or a checkpoint. Returns the working directory. */
   async prepare(unit: Unit): Promise<string> {
-    if (unit.order.items) unit.order = await this.items.fillIn(unit.order, unit.order.items, unit.preparation.signal)
+    const { items, secrets } = unit.order
+    const { signal } = unit.preparation
+    if (items) unit.order = await waitForHolders(unit, signal, () => this.items.fillIn(unit.order, items, signal))
     const { order } = unit
     unit.confinement = this.#confinements.confine(order)
     const directory = UnitDirectory.create(this.#dependencies.root, order, {
@@ -183,7 +191,10 @@ export class UnitSetup {
       isNested: !unit.confinement,
     })
     unit.directory = directory
-    if (order.secrets) unit.secrets = await fetchSecrets(unit, { input: order.secrets, directory }, this.#dependencies)
+    if (secrets)
+      unit.secrets = await waitForHolders(unit, signal, () =>
+        fetchSecrets(unit, { input: secrets, directory }, this.#dependencies),
+      )
     if (order.folder) await this.folders.prepare(unit)
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
@@ -215,7 +226,9 @@ export class UnitSetup {
     const { order, preparation } = unit
     const isRestored = savedNumberOf(order) !== undefined
     if (order.earlierJobs && !isRestored)
-      await this.#dependencies.inheritResults?.(order, directory, preparation.signal)
+      await this.#dependencies
+        .inheritResults?.(order, directory, preparation.signal, unit)
+        .finally(() => requireNotCancelled(unit))
     if (order.earlierFiles) {
       // The files of earlier attempts come after the baseline, so that they count as results.
       await recordBaseline(directory)
@@ -252,15 +265,9 @@ export class UnitSetup {
     const { order } = unit
     if (order.inputs.length === 0 && !order.remoteInputs?.length && !order.folder?.snapshot) return
     const staging = (unit.staging = new Staging(unit.directory!.work))
-    await this.folders.checkOut(unit)
-    const timeout = AbortSignal.timeout(INPUTS_TIMEOUT_MS)
-    const signal = AbortSignal.any([unit.preparation.signal, timeout])
-    try {
-      await fetchInputs(order, staging, this.#dependencies.fetchInput, signal)
-    } catch (thrown) {
-      if (timeout.aborted) throw new RoostError('UNIT_FAILED', 'timed out fetching the input files', { cause: thrown })
-      throw thrown
-    }
+    const { signal } = unit.preparation
+    await waitForHolders(staging, signal, () => this.folders.checkOut(unit))
+    await fetchInputs(order, staging, this.#dependencies.fetchInput, signal)
     const { sandboxSource: sourceOf, files } = this.#dependencies
     const sources = {
       sourceOf,
@@ -268,7 +275,7 @@ export class UnitSetup {
       secrets: unit.secrets?.variables,
       ...transferLimitsOf(unit.confinement),
     }
-    await fetchRemoteInputs(order, staging, sources, unit.preparation.signal)
+    await fetchRemoteInputs(order, staging, sources, signal)
     unit.staging = undefined
   }
 

@@ -7,7 +7,10 @@ import { readingHeaders, requestJson } from '../../client/index.ts'
 /** The delay between progress lines grows from the first value to the last. */
 const POLL_MS = { first: 1_000, last: 10_000 }
 
-/** Prints the progress of image pulls and environment builds. Jobs that start within a second cause no requests. */
+/**
+ * Prints the progress of image pulls and environment builds, and waits for the results of earlier jobs.
+ * Jobs that start within a second cause no requests.
+ */
 export class SetupProgress {
   readonly #context: CommandContext
   readonly #id: string
@@ -39,7 +42,7 @@ export class SetupProgress {
       if (!this.#starting.has(id)) continue
       description ??= (await this.#ask<Job>(id, ''))?.description
       // Other jobs have nothing to report, so `#isPolling` stays set for good.
-      if (description && !description.envFrom && !isRegistryImage(description.container)) return
+      if (description && !mayReport(description)) return
       const activity = description && (await this.#ask<Why>(id, '/why'))?.activity
       if (activity === undefined || activity === this.#last || !this.#starting.has(id)) continue
       this.#last = activity
@@ -54,4 +57,8 @@ export class SetupProgress {
       .then((headers) => requestJson<Answer>(this.#context, `/jobs/${id}${path}`, { headers }))
       .catch(() => undefined)
   }
+}
+
+function mayReport({ envFrom, container, stage }: NonNullable<Job['description']>): boolean {
+  return Boolean(envFrom ?? stage.results ?? stage.from) || isRegistryImage(container)
 }

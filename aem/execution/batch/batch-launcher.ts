@@ -239,6 +239,7 @@ export class BatchLauncher implements BackEnd {
 
   async waitOf(unitId: UnitId): Promise<UnitWait | undefined> {
     const unit = this.#units.get(unitId)
+    if (unit?.state === 'preparing' && unit.activity !== undefined) return { activity: unit.activity }
     if (unit?.staging) return unit.staging.progress()
     return unit?.state === 'preparing' ? this.#cluster.waitOf(unit.label) : undefined
   }

@@ -1,5 +1,6 @@
 export { ItemLists } from './items.ts'
 export { DOWNLOAD_OPTIONS, downloadFrom, type FileSource } from './download.ts'
+export { HoldersDown, HolderWait, waitForHolders, type Waiter } from './holder-wait.ts'
 export {
   fetchInputs,
   fetchRemoteInputs,

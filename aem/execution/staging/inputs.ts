@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { lstatSync, unlinkSync } from 'node:fs'
-import { mkdir, open, stat } from 'node:fs/promises'
+import { mkdir, open, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { withLogin } from '../../../lib/http/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
@@ -17,10 +17,11 @@ import {
   type UnitWait,
 } from '../../protocol/index.ts'
 import { downloadUrl, DOWNLOAD_OPTIONS, downloadFrom, type FileSource, type TransferLimits } from './download.ts'
+import { HoldersDown, waitForHolders, type Waiter } from './holder-wait.ts'
 import { accessTo, fetchFromServer, type SecretValues } from './servers.ts'
 import { fetchFromVolume } from './volume-inputs.ts'
 
-/** Streams a submitted input file from the job's controller. */
+/** Streams a submitted input file from a replica of the job's log. It and its stream may throw `HoldersDown`. */
 export type FetchInput = (order: UnitOrder, name: string, signal: AbortSignal) => Promise<ReadableStream<Uint8Array>>
 
 /** Downloads the checkpoint archive that a unit starts from to `path`, which must not exist. */
@@ -29,11 +30,12 @@ export type FetchSaved = (order: UnitOrder, path: string, signal: AbortSignal) =
 /** Locates a file in the sandbox of another job with the same owner, or on the submit node. */
 export type SandboxSource = (order: UnitOrder, file: RemoteFile) => FileSource
 
-/** The time allowed for fetching all of a unit's submitted inputs. After it, the unit fails to start. */
+/** The time allowed for one attempt to fetch a submitted input. After it, the unit fails to start. */
 export const INPUTS_TIMEOUT_MS = 10 * 60_000
 
 /** Places input files in a sandbox and tracks progress. */
-export class Staging {
+export class Staging implements Waiter {
+  activity: string | undefined
   readonly #sandbox: string
   /** The bytes of the job's folder that have arrived. Undefined if it has none. */
   #folderBytes: number | undefined
@@ -69,6 +71,7 @@ export class Staging {
 
   /** Reports the progress of the most recently started file. */
   async progress(): Promise<UnitWait | undefined> {
+    if (this.activity !== undefined) return { activity: this.activity }
     const last = this.#last
     if (last === undefined)
       return this.#folderBytes === undefined ? undefined : { file: '.', bytes: this.#folderBytes, fetchedCount: 0 }
@@ -89,7 +92,14 @@ export async function fetchInputs(
 ): Promise<void> {
   for (const input of order.inputs) {
     const file = await staging.preparePath(input.name)
-    await writeVerified(input, file, await fetchInput(order, input.name, signal))
+    await waitForHolders(staging, signal, async () => {
+      const timeout = AbortSignal.timeout(INPUTS_TIMEOUT_MS)
+      try {
+        await writeVerified(input, file, await fetchInput(order, input.name, AbortSignal.any([signal, timeout])))
+      } catch (cause) {
+        throw timeout.aborted ? new RoostError('UNIT_FAILED', 'timed out fetching the input files', { cause }) : cause
+      }
+    })
   }
 }
 
@@ -123,7 +133,7 @@ export async function fetchRemoteInputs(
     const file = await staging.preparePath(remote.name)
     if (!sandboxFileOf(url) && !FILE_URL.test(url))
       await downloadUrl({ ...remote, url: withLogin(url, accessTo(url, order, secrets)) }, file, signal, options)
-    else if (sourceOf) await downloadFrom(sourceOf(order, remote), file, signal)
+    else if (sourceOf) await waitForHolders(staging, signal, () => downloadFrom(sourceOf(order, remote), file, signal))
     else throw refused(remote, 'this node cannot fetch from the sandboxes of other jobs')
   }
 }
@@ -141,6 +151,9 @@ async function writeVerified(input: InputFile, file: string, bytes: ReadableStre
       hash.update(chunk)
       await handle.writeFile(chunk)
     }
+  } catch (thrown) {
+    if (HoldersDown.is(thrown)) await rm(file)
+    throw thrown
   } finally {
     await handle.close()
   }

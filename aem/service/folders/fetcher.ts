@@ -4,7 +4,7 @@ import { BoundedMap, KeyedMutex, RoostError, type PeerId } from '../../../overla
 import { completeSnapshot, NO_PROGRESS, type SnapshotPart, type TransferProgress } from '../../data/folders/index.ts'
 import type { JobId } from '../../protocol/index.ts'
 import { snapshotKey, type FolderStore, type SnapshotName } from '../../data/store/index.ts'
-import type { ControllerClient } from '../peers/index.ts'
+import { isOutage, type ControllerClient } from '../peers/index.ts'
 import { readChunkMessage, type ChainPlace } from './chunk-message.ts'
 import type { Download } from './download.ts'
 import type { SharedSnapshot, SnapshotRelay } from './relay.ts'
@@ -34,6 +34,8 @@ interface FetchOptions extends TransferOptions {
   readonly isSaved?: boolean
   /** Whether the sources may let other nodes read the snapshot from this one. Default: true. */
   readonly mayRelay?: boolean
+  /** Returns the error with which to end the fetch at once, given the sources that are down after the others failed. */
+  readonly errorWithout?: (silent: readonly PeerId[]) => RoostError | undefined
 }
 
 interface Fetching {
@@ -101,13 +103,17 @@ export class FolderFetcher {
       for (let round = 0; round < RETRY_DELAYS_MS.length && sources.size > 0;) {
         await pause(RETRY_DELAYS_MS[round], undefined, { signal })
         const { remainingBytes } = download
+        const silent: PeerId[] = []
         for (const node of Array.from(sources.keys())) {
           const failure = await download.attempt(() => this.#fetchFrom(node, name, download, sources, options))
           if (!failure) return
           reason = failure.message
+          if (isOutage(failure)) silent.push(node)
           sources.delete(node)
           sources.set(node, undefined)
         }
+        const error = options.errorWithout?.(silent)
+        if (error) throw error
         round = download.remainingBytes < remainingBytes ? 1 : round + 1
       }
       throw new RoostError(

@@ -18,7 +18,13 @@ import {
 } from '../../protocol/index.ts'
 import { folderNotStored, FolderStore, snapshotKey } from '../../data/store/index.ts'
 import { decodeStatement } from '../http/index.ts'
-import { indicatesLeaderChange, LEADER_RETRY_MS, LEADER_WAIT_MS_MAX, type ControllerClient } from '../peers/index.ts'
+import {
+  AbsentHolders,
+  indicatesLeaderChange,
+  LEADER_RETRY_MS,
+  LEADER_WAIT_MS_MAX,
+  type ControllerClient,
+} from '../peers/index.ts'
 import { readChunkMessage, type ChunkMessage } from './chunk-message.ts'
 import { FolderFetcher } from './fetcher.ts'
 import { plannedJobOf, verifyPermit, type Permit } from './permit.ts'
@@ -268,7 +274,9 @@ export class FolderService implements FolderAccess {
     const isDown = (node: PeerId): number => Number(host.nodes.get(node)?.state !== 'alive')
     const sources = [controllerOf(controller), controller, ...holders].filter((node) => node !== host.self)
     sources.sort((one, other) => isDown(one) - isDown(other))
-    await this.#fetcher.fetch(name, { jobId, sources, ...options })
+    const errorWithout = (silent: readonly PeerId[]): RoostError | undefined =>
+      new AbsentHolders(host).among("the job's folder", silent)
+    await this.#fetcher.fetch(name, { jobId, sources, errorWithout, ...options })
     const manifest = await this.store.manifest(name)
     const timer = setInterval(() => void this.store.manifest(name).catch(() => {}), TOUCH_MS).unref()
     return {

@@ -6,7 +6,7 @@ import { expiredJobs } from '../forget-old-jobs.ts'
 import { LogNotifier } from '../http/index.ts'
 import type { JobLending } from '../lending/index.ts'
 import { matchesStatement, verifyLogged } from '../logged-submission.ts'
-import { DirectoryPublisher, noticeRelay } from '../peers/index.ts'
+import { AbsentHolders, DirectoryPublisher, noticeRelay } from '../peers/index.ts'
 import { Checkpoints, InputReplication } from '../staging/index.ts'
 import { UsageSync } from '../usage-sync.ts'
 import type { Basis } from './basis.ts'
@@ -87,6 +87,7 @@ function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Lat
     self,
     inputs,
     controllers,
+    holders: new AbsentHolders(host),
     controllerOf: (origin) => agent.controllerOf(origin),
     replicasOf: (origin) => logGroups.replicasOf(origin),
   })

@@ -2,9 +2,10 @@ import { join } from 'node:path'
 import type { StepService, BackEnd } from '../../execution/index.ts'
 import { submittedIdOf } from '../../protocol/index.ts'
 import { JobApi, JobResolver, StaleJobs } from '../api/index.ts'
-import { ResultService } from '../results/index.ts'
+import { AbsentHolders } from '../peers/index.ts'
+import { ResultService, SandboxFiles } from '../results/index.ts'
 import { LazySavedFiles } from '../resume/index.ts'
-import { SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
+import { SandboxCopies, SubmitterFiles } from '../staging/index.ts'
 import type { JobLending } from '../lending/index.ts'
 import type { Basis } from './basis.ts'
 import type { Controller } from './controller.ts'
@@ -13,6 +14,7 @@ import type { Stores } from './stores.ts'
 
 export interface Data extends Sandboxes {
   readonly results: ResultService
+  readonly sandboxFiles: SandboxFiles
   readonly stale: StaleJobs
   readonly resolver: JobResolver
   readonly jobs: JobApi
@@ -20,7 +22,6 @@ export interface Data extends Sandboxes {
 
 interface Sandboxes {
   readonly submitterFiles: SubmitterFiles
-  readonly sandboxFiles: SandboxFiles
   readonly savedFiles: LazySavedFiles
   readonly sandboxCopies: SandboxCopies
 }
@@ -67,7 +68,8 @@ export function createData(earlier: Earlier): Data {
     ],
   })
   shutdown.transfers.defer(() => results.stop())
-  return { ...createSandboxes(earlier), results, stale, resolver, jobs }
+  const sandboxFiles = new SandboxFiles({ router: results.router, remoteJobs, holders: new AbsentHolders(host) })
+  return { ...createSandboxes(earlier), results, sandboxFiles, stale, resolver, jobs }
 }
 
 function createSandboxes(earlier: Earlier): Sandboxes {
@@ -75,7 +77,6 @@ function createSandboxes(earlier: Earlier): Sandboxes {
   const { logGroups, folders, checkpoints, launcher, steps } = earlier
   const { self, dataDir } = host
   const submitterFiles = new SubmitterFiles({ host, files, controllers, check, remoteJobs })
-  const sandboxFiles = new SandboxFiles({ self, launcher, controllers, remoteJobs, check })
   const savedFiles = new LazySavedFiles({
     root: join(dataDir, 'saved'),
     folders,
@@ -101,5 +102,5 @@ function createSandboxes(earlier: Earlier): Sandboxes {
     canRelay: (node) => host.nodes.get(node)?.state === 'alive',
     keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
   })
-  return { submitterFiles, sandboxFiles, savedFiles, sandboxCopies }
+  return { submitterFiles, savedFiles, sandboxCopies }
 }

@@ -100,7 +100,7 @@ function unitServicesOf(
     cipher,
     fetchSaved: (order, path, signal) => checkpoints.fetch(order, path, signal),
     restoreFiles: async (unit, earlier, signal) => (await data().savedFiles.load()).restore(unit, earlier, signal),
-    inheritResults: (order, directory, signal) => data().results.inherit(order, directory, signal),
+    inheritResults: (order, directory, signal, waiter) => data().results.inherit(order, directory, signal, waiter),
     sandboxSource: (order, file) =>
       (FILE_URL.test(file.url) ? data().submitterFiles : data().sandboxFiles).source(order, file),
     files,

@@ -1,3 +1,4 @@
+export { AbsentHolders, isOutage } from './absent-holders.ts'
 export { ControllerClient } from './controller-client.ts'
 export { unreachedNode, type Coverage } from './coverage.ts'
 export { DirectoryPublisher } from './directory-publisher.ts'

@@ -27,13 +27,14 @@ import type { BackupFile, ReadBackup } from './backup-file.ts'
 import type { Arrival } from './backup-receiver.ts'
 import type { BackupStore } from './backup-store.ts'
 import type { LostResults } from './lost-results.ts'
+import { NamedFiles, pathsNamedIn } from './named-files.ts'
 import { OpenBackups } from './open-backups.ts'
 
 /** A request for the results of one job, with the owner's signed read request or the submission of a later job. */
 export interface ResultCall extends Reading {
   readonly jobId: JobId
   readonly signal: AbortSignal
-  /** A signed submission that lists the job in `stage.results`, as base64 CBOR. */
+  /** A signed submission that names the job in `stage.results` or `stage.from`, as base64 CBOR. */
   readonly submission?: string | undefined
 }
 
@@ -54,6 +55,7 @@ export class HeldResults {
   readonly #dependencies: HeldResultsDependencies
   /** The owner that each call has proved to act for. A long transfer outlasts the signature that started it. */
   readonly #verified = new WeakMap<ResultCall, string>()
+  readonly #laterJobs = new WeakMap<ResultCall, VerifiedSubmission>()
   readonly #backups = new OpenBackups()
 
   constructor(dependencies: HeldResultsDependencies) {
@@ -113,10 +115,7 @@ export class HeldResults {
 
   /** Opens the backup that `node` sent. Throws `UNIT_NOT_FOUND` or `DENIED`. */
   async backup(node: PeerId, unitId: UnitId, call: ResultCall): Promise<BackupFile> {
-    const { store } = this.#dependencies
-    const stored = await store.get(node, unitId)
-    if (!stored) throw new RoostError('UNIT_NOT_FOUND', `this node has no backup of unit ${unitId}`)
-    const backup = await this.#backups.open(stored, store.pathOf(stored))
+    const backup = await this.#findBackup(node, unitId)
     this.#requireReader(unitId, backup.owner, call)
     return backup
   }
@@ -129,36 +128,57 @@ export class HeldResults {
   }
 
   async #open(node: PeerId, unitId: UnitId, call: ResultCall): Promise<UnitResults> {
+    const source = await this.#find(node, unitId)
+    const { owner } = source.results
+    const requireAll = (): void => this.#requireReader(unitId, owner, call)
+    const later = this.#laterJobOf(call)
+    const paths = later && ownsJobsOf(later, owner) ? pathsNamedIn(later.submission.description, unitId) : []
+    if (paths.length > 0) return new NamedFiles(source, paths, requireAll)
+    requireAll()
+    return source.results
+  }
+
+  async #find(node: PeerId, unitId: UnitId): Promise<{ results: UnitResults; sandbox?: string }> {
     const { self, launcher } = this.#dependencies
-    if (node !== self) return this.backup(node, unitId, call)
+    if (node !== self) return { results: await this.#findBackup(node, unitId) }
     const element = launcher.journals?.find(unitId)
-    if (element) {
-      this.#requireReader(unitId, element.owner, call)
-      return element
-    }
+    if (element) return { results: element }
     const loss = launcher.orderOf(unitId) ? undefined : this.#dependencies.lost.explain(unitId)
     if (loss) throw loss
-    const [directory, order] = [launcher.directoryOf(unitId), launcher.orderOf(unitId)!]
-    this.#requireReader(unitId, order.owner, call)
-    return new SandboxResults(order, directory)
+    const directory = launcher.directoryOf(unitId)
+    return { results: new SandboxResults(launcher.orderOf(unitId)!, directory), sandbox: directory.work }
+  }
+
+  async #findBackup(node: PeerId, unitId: UnitId): Promise<BackupFile> {
+    const { store } = this.#dependencies
+    const stored = await store.get(node, unitId)
+    if (!stored) throw new RoostError('UNIT_NOT_FOUND', `this node has no backup of unit ${unitId}`)
+    return this.#backups.open(stored, store.pathOf(stored))
   }
 
   #requireReader(unitId: UnitId, owner: string, call: ResultCall): void {
-    const { readers, check } = this.#dependencies
     const id = submittedIdOf(call.jobId)
     if (!parseUnitId(unitId) || submittedIdOf(unitId) !== id)
       throw new RoostError('DENIED', `unit ${unitId} does not belong to job ${id}`)
     if (this.#verified.get(call) === owner) return
-    if (call.submission === undefined) readers.require({ id, owner }, call)
-    else {
-      const later = VerifiedSubmission.verify(decodeStatement(Buffer.from(call.submission, 'base64')), check)
-      if (
-        !ownsJobsOf(later, owner) ||
-        !later.submission.description.stage.results?.some((job) => submittedIdOf(job) === id)
-      )
-        throw new RoostError('DENIED', `the results of job ${id} are available only to its owner's jobs that name it`)
-    }
+    const later = this.#laterJobOf(call)
+    if (later === undefined) this.#dependencies.readers.require({ id, owner }, call)
+    else if (
+      !ownsJobsOf(later, owner) ||
+      !later.submission.description.stage.results?.some((job) => submittedIdOf(job) === id)
+    )
+      throw new RoostError('DENIED', `the results of job ${id} are available only to its owner's jobs that name it`)
     this.#verified.set(call, owner)
+  }
+
+  /** Verifies the submission in a call, if it has one. */
+  #laterJobOf(call: ResultCall): VerifiedSubmission | undefined {
+    if (call.submission === undefined) return undefined
+    const later =
+      this.#laterJobs.get(call) ??
+      VerifiedSubmission.verify(decodeStatement(Buffer.from(call.submission, 'base64')), this.#dependencies.check)
+    this.#laterJobs.set(call, later)
+    return later
   }
 }
 

@@ -35,8 +35,8 @@ const LAST_WRITER_WINS: ReplacePolicy = {
 }
 
 interface Dependencies {
-  readonly plans: ResultPlans
-  readonly router: ResultRouter
+  readonly plans: Pick<ResultPlans, 'outlineOf' | 'unitsOf'>
+  readonly router: Pick<ResultRouter, 'list' | 'read'>
 }
 
 /** What the jobs that were applied so far mean for the next one. */

@@ -4,11 +4,20 @@ import { decode } from 'cborg'
 import { Flusher } from '../../../lib/common/disk/index.ts'
 import type { Caller, Host } from '../../../overlay/contract/index.ts'
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { discardBaseline, flushUnit, hasBaseline, sealResults, type UnitDirectory } from '../../execution/index.ts'
+import {
+  discardBaseline,
+  flushUnit,
+  hasBaseline,
+  sealResults,
+  type UnitDirectory,
+  type Waiter,
+} from '../../execution/index.ts'
 import { KEEP_MS, submittedIdOf, type JobId, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 import type { ApiDependencies, ApiRequest } from '../api/index.ts'
 import { backupStatusSchema, boundedJson } from '../http/index.ts'
 import type { FolderService, Piece } from '../folders/index.ts'
+import { AbsentHolders } from '../peers/index.ts'
+import { awaitedResults } from './awaited-results.ts'
 import { packUnit } from './backup-file.ts'
 import { BackupFinder } from './backup-finder.ts'
 import { BackupHandover, handoverPart } from './backup-handover.ts'
@@ -217,11 +226,12 @@ export class ResultService {
   }
 
   /** Applies the results of earlier jobs to a new sandbox, and writes any warnings to the unit's stderr. */
-  async inherit(order: UnitOrder, directory: UnitDirectory, signal: AbortSignal): Promise<void> {
+  async inherit(order: UnitOrder, directory: UnitDirectory, signal: AbortSignal, waiter: Waiter): Promise<void> {
+    const earlier = awaitedResults(this, new AbsentHolders(this.#dependencies.host), waiter, signal)
     const warnings =
       order.folder?.shared || order.folder?.mounted
         ? ['this job runs in place, so it sees the results of earlier jobs only after `roost get`']
-        : await inheritResults(this, order, directory.work, signal)
+        : await inheritResults(earlier, order, directory.work, signal)
     await appendFile(directory.stream('stderr'), warnings.map((text) => `roost: ${text}\n`).join(''))
   }
 

@@ -10,7 +10,7 @@ import {
   unitParamsSchema,
 } from '../http/index.ts'
 import { requireUnitId, type RouteHandlers } from './handlers.ts'
-import { bytes, nameParameter, unitIdParameter } from './openapi.ts'
+import { bytes, unitIdParameter } from './openapi.ts'
 
 export const routes = {
   keepCheckpoint: route('POST /jobs/{id}/checkpoints', {
@@ -51,19 +51,10 @@ export const routes = {
     },
     responses: bytes('application/octet-stream', 'A tar archive of the sandbox'),
   }),
-  sandboxFile: route('POST /units/{unitId}/sandbox/{name}', {
-    summary: 'Download a sandbox file as input for another job of the same owner',
-    access: { callers: LOCAL_OR_PEER, signed: 'job.submit' },
-    audit: { when: 'refused', action: 'job.read' },
-    description:
-      'Send the CBOR-encoded SignedStatement `job.submit` of the job that lists this file under `stage.from`.',
-    request: { headers: partHeadersSchema, params: z.object({ ...unitIdParameter, ...nameParameter }) },
-    responses: bytes('application/octet-stream', 'The file contents'),
-  }),
 }
 
-/** Returns the routes that move checkpoints and sandbox files between nodes. */
-export function checkpointRoutes({ checkpoints, sandboxCopies, sandboxFiles, savedFiles }: RouteHandlers) {
+/** Returns the routes that move checkpoints between nodes. */
+export function checkpointRoutes({ checkpoints, sandboxCopies, savedFiles }: RouteHandlers) {
   return createRouter()
     .openapi(routes.keepCheckpoint, async (context) => {
       const saved = context.req.valid('json')
@@ -95,10 +86,5 @@ export function checkpointRoutes({ checkpoints, sandboxCopies, sandboxFiles, sav
         ? checkpoints.relay(...wanted)
         : sandboxCopies.answer(...wanted))
       return encodeArchive(response, context.req.header('accept')) as never
-    })
-    .openapi(routes.sandboxFile, async (context) => {
-      const { unitId, name } = context.req.valid('param')
-      const statement = new Uint8Array(await context.req.arrayBuffer())
-      return (await sandboxFiles.give(requireUnitId(unitId), name, statement, context.req.valid('header'))) as never
     })
 }

@@ -19,7 +19,7 @@ import type {
 } from '../api/index.ts'
 import type { FolderService } from '../folders/index.ts'
 import { pushed, STATEMENT_HEADER, VIEWER_HEADER } from '../http/index.ts'
-import type { Checkpoints, SandboxCopies, SandboxFiles, SubmitterFiles } from '../staging/index.ts'
+import type { Checkpoints, SandboxCopies, SubmitterFiles } from '../staging/index.ts'
 import type { BackEnd, GpuMonitor, JobTrials } from '../../execution/index.ts'
 import type { ChildApi } from '../children/index.ts'
 import type { NodeIsolation } from '../isolation/index.ts'
@@ -56,7 +56,6 @@ export interface RouteHandlers {
   readonly steps: StepService
   readonly savedFiles: LazySavedFiles
   readonly sandboxCopies: SandboxCopies
-  readonly sandboxFiles: SandboxFiles
 }
 
 type RouteContext = Context<RouteBindings>

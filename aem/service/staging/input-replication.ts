@@ -1,20 +1,16 @@
 import { buffer } from 'node:stream/consumers'
-import { setTimeout as pause } from 'node:timers/promises'
 import { staggered } from '../../../lib/common/index.ts'
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
 import type { FetchInput } from '../../execution/index.ts'
 import { submittedIdOf, type InputFile, type JobId, type JobView } from '../../protocol/index.ts'
 import { formOf, type SubmittedForm } from '../http/index.ts'
-import type { ControllerClient } from '../peers/index.ts'
+import { isOutage, type AbsentHolders, type ControllerClient } from '../peers/index.ts'
 import { LOCAL_COPY, toMajority, type InputFiles } from '../../data/store/index.ts'
 
 /** The timeout for copying input files to or from a replica. */
 const COPY_MS_MAX = 60_000
 /** How long a node gets to answer before the next is asked as well. */
 const HEAD_START_MS = 2_000
-/** How long a unit waits for a node that may have its file, and may be restarting. It holds its cores meanwhile. */
-const FETCH_MS_MAX = 5 * 60_000
-const FETCH_AGAIN_MS = 2_000
 /** The memory for copies that continue after a majority has the files. Further ones are cancelled. */
 const BACKGROUND_BYTES_MAX = 64 * 1024 ** 2
 
@@ -22,8 +18,14 @@ interface InputReplicationDependencies {
   readonly self: PeerId
   readonly inputs: InputFiles
   readonly controllers: Pick<ControllerClient, 'ask'>
+  readonly holders: AbsentHolders
   readonly controllerOf: (origin: PeerId) => PeerId
   readonly replicasOf: (origin: PeerId) => readonly PeerId[]
+}
+
+interface OpenInput {
+  readonly node: PeerId
+  readonly bytes: ReadableStream<Uint8Array>
 }
 
 /** Copies input files and secrets to a majority of a job log's replicas, and reads them from any that has them. */
@@ -69,48 +71,35 @@ export class InputReplication {
   /** Reads a file on a replica of the job's log, which may have missed its own copy. */
   read({ id, controller }: Pick<JobView, 'id' | 'controller'>, input: InputFile): Promise<ReadableStream<Uint8Array>> {
     const { self, replicasOf } = this.#dependencies
-    return this.#readFrom([self, ...replicasOf(controller)], id, input, AbortSignal.timeout(COPY_MS_MAX)).catch(
+    return this.#readFrom([self, ...replicasOf(controller)], id, input, AbortSignal.timeout(COPY_MS_MAX)).then(
+      ({ bytes }) => bytes,
       ({ errors }: AggregateError) => Promise.reject(errors.at(-1)),
     )
   }
 
-  /** Reads a unit's file from the job's controller, its origin or another replica. Waits a while for those that are down. */
+  /** Reads a unit's file from the job's controller, its origin or another replica. */
   readonly fetch: FetchInput = async (order, name, signal) => {
+    const { self, holders, controllerOf } = this.#dependencies
     const input = [...order.inputs, order.secrets, order.items?.input].find((file) => file?.name === name)!
     const { jobId, controller: origin, holders: replicas = [] } = order
-    const giveUpMs = performance.now() + FETCH_MS_MAX
-    for (;;)
-      try {
-        return await this.#readFrom(
-          [this.#dependencies.controllerOf(origin), origin, ...replicas],
-          jobId,
-          input,
-          signal,
-        )
-      } catch (thrown) {
-        const { errors } = thrown as AggregateError
-        const unreachable = errors.map((error) => asRoostError(error)).find(({ code }) => code === 'PEER_UNREACHABLE')
-        if (!unreachable || signal.aborted) throw errors.at(-1)
-        if (performance.now() > giveUpMs)
-          throw new RoostError('UNIT_FAILED', `no machine that is up has the job's input files: ${unreachable.message}`)
-        await pause(FETCH_AGAIN_MS, undefined, { signal }).catch(() => signal.throwIfAborted())
-      }
+    const what = input === order.secrets ? "the job's secrets" : "the job's input files"
+    const nodes = [...new Set([controllerOf(origin), origin, ...replicas])]
+    const { node, bytes } = await this.#readFrom(nodes, jobId, input, signal).catch(({ errors }: AggregateError) => {
+      const silent = nodes.filter((_, at) => isOutage(errors[at]))
+      throw holders.among(what, silent) ?? errors.at(-1)
+    })
+    return node === self ? bytes : ReadableStream.from(holders.watch(what, node, bytes))
   }
 
   /** Throws an `AggregateError` if no node gives the file. */
-  #readFrom(
-    nodes: readonly PeerId[],
-    jobId: JobId,
-    input: InputFile,
-    signal: AbortSignal,
-  ): Promise<ReadableStream<Uint8Array>> {
+  #readFrom(nodes: readonly PeerId[], jobId: JobId, input: InputFile, signal: AbortSignal): Promise<OpenInput> {
     const { self, inputs, controllers } = this.#dependencies
     const path = `/jobs/${jobId}/inputs/${encodeURIComponent(input.name)}`
-    const attempts = [...new Set(nodes)].map((node) => async (): Promise<ReadableStream<Uint8Array>> => {
-      if (node === self) return inputs.read(submittedIdOf(jobId), input)
-      return (await controllers.ask(node, path, { signal })).body ?? new Blob([]).stream()
+    const attempts = [...new Set(nodes)].map((node) => async (): Promise<OpenInput> => {
+      if (node === self) return { node, bytes: await inputs.read(submittedIdOf(jobId), input) }
+      return { node, bytes: (await controllers.ask(node, path, { signal })).body ?? new Blob([]).stream() }
     })
-    return staggered(attempts, HEAD_START_MS, (unused) => void unused.cancel().catch(() => {}))
+    return staggered(attempts, HEAD_START_MS, (unused) => void unused.bytes.cancel().catch(() => {}))
   }
 }
 

@@ -102,6 +102,7 @@ async function start(
       host: {
         self,
         nodes,
+        trust: {},
         lending,
         log: quiet,
         dataDir: directories[at],
@@ -231,6 +232,13 @@ test('a folder is accepted when the leader of the log is lost and replaced', asy
   const grid = await start(3, { fault: 'is a lost leader' }, { a: 'small' })
   await grid.send()
   expect(await grid.holders()).toEqual([0, 2])
+})
+
+test('a worker names the machine that it must wait for, if no other has the folder', async () => {
+  const grid = await start(1, { fault: 'is a lost leader' }, { a: 'small' })
+  await expect(grid.stage(2, 1)).rejects.toMatchObject({
+    activity: `waiting for ${IDS[1]} to come back with the job's folder`,
+  })
 })
 
 test('workers fetch from each other', async () => {

@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto'
 import { text } from 'node:stream/consumers'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { InputReplication } from '../../../../aem/service/staging/input-replication.ts'
+import { waitForHolders, type Waiter } from '../../../../aem/execution/index.ts'
+import { AbsentHolders } from '../../../../aem/service/peers/index.ts'
 import { InputFiles } from '../../../../aem/data/store/index.ts'
 import { SECRETS_INPUT, type JobView } from '../../../../aem/protocol/index.ts'
 import { JobApi } from '../../../../aem/service/api/jobs.ts'
@@ -24,14 +26,19 @@ const job = {
 const order = { jobId: job.id, controller: 'origin', holders: REPLICAS, inputs: [], secrets: input }
 
 /** Returns each node's replication. The nodes have real stores, and the test may change `states`. */
-function nodesWith(states: Record<string, 'asleep' | 'down' | 'up'>): (self: string) => InputReplication {
+function nodesWith(
+  states: Record<string, 'asleep' | 'breaks' | 'down' | 'removed' | 'up'>,
+): (self: string) => InputReplication {
   const [root, cipher] = [temporaryDirectory(), new DiskCipher(createRuntime(generateKey()).crypto)]
   const storeOf = (node: string): InputFiles => new InputFiles(`${root}/${node}`, cipher)
   const replicasOf = (): string[] => REPLICAS
   return (self) => {
     const ask = async (node: string, path: string): Promise<Response> => {
       if (states[node] === 'asleep') await new Promise(() => {})
-      if (states[node] === 'down') throw new RoostError('PEER_UNREACHABLE', `${node} is down`)
+      if (states[node] === 'down' || states[node] === 'removed')
+        throw new RoostError('PEER_UNREACHABLE', `${node} is down`)
+      if (states[node] === 'breaks')
+        return new Response(new ReadableStream({ pull: (stream) => stream.error(new Error('reset')) }))
       const inputs = storeOf(node)
       if (path === '/copies')
         return inputs.write(job.id, job.inputs, new Map([[input.name, bytes]])).then(() => new Response())
@@ -45,6 +52,10 @@ function nodesWith(states: Record<string, 'asleep' | 'down' | 'up'>): (self: str
       self,
       inputs: storeOf(self),
       controllers: { ask },
+      holders: new AbsentHolders({
+        nodes: new Map(),
+        trust: { isNodeRemoved: (node: string) => states[node] === 'removed' },
+      } as never),
       controllerOf: () => 'third',
       replicasOf,
     })
@@ -71,41 +82,35 @@ test('a replica that passes on inputs which it has missed keeps them too', async
   expect(await text(await at('third').read(job, job.inputs[0]!))).toBe('TOKEN=1')
 })
 
-/** Starts a fetch of a file that only the origin has. The origin is down for the first round of requests. */
-async function fetchWithoutOrigin(signal = new AbortController().signal) {
-  let askOrigin = (): 'down' | 'up' => 'up'
-  const at = nodesWith({
-    get origin() {
-      return askOrigin()
-    },
-  })
+/** Starts a fetch of a file that only the origin has, and resolves once the unit waits for that machine. */
+async function fetchWithoutOrigin(origin: 'breaks' | 'down', signal = new AbortController().signal) {
+  const states: Parameters<typeof nodesWith>[0] = {}
+  const at = nodesWith(states)
   await at('second').copy(form, ['second', 'origin'])
-  const asked = Promise.withResolvers<void>()
-  askOrigin = () => {
-    asked.resolve()
-    return 'down'
-  }
-  const fetching = at('worker').fetch(order as never, input.name, signal)
-  await asked.promise
-  return { fetching, restart: () => (askOrigin = () => 'up') }
+  states['origin'] = origin
+  const unit: Waiter = {}
+  const fetching = waitForHolders(unit, signal, async () =>
+    text(await at('worker').fetch(order as never, input.name, signal)),
+  )
+  await expect.poll(() => unit.activity).toBe("waiting for origin to come back with the job's secrets")
+  return { fetching, states, unit }
 }
 
-test('a unit waits for the only machine that has its input', async () => {
-  const { fetching, restart } = await fetchWithoutOrigin()
-  restart()
-  expect(await text(await fetching)).toBe('TOKEN=1')
+test.each(['down', 'breaks'] as const)('a unit waits for the only machine that has its input (%s)', async (origin) => {
+  const { fetching, states, unit } = await fetchWithoutOrigin(origin)
+  states['origin'] = 'up'
+  expect([await fetching, unit.activity]).toEqual(['TOKEN=1', undefined])
 })
 
-test('a unit stops waiting for its input when it is cancelled, or after five minutes', async () => {
+test('a unit stops waiting for its input when it is cancelled, or the machine is removed', async () => {
   const cancel = new AbortController()
-  const cancelled = await fetchWithoutOrigin(cancel.signal)
+  const cancelled = await fetchWithoutOrigin('down', cancel.signal)
   cancel.abort()
-  await expect(cancelled.fetching).rejects.toThrow()
+  await expect(cancelled.fetching).rejects.toMatchObject({ code: 'CANCELLED' })
 
-  const { fetching } = await fetchWithoutOrigin()
-  const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 300_001)
-  onTestFinished(() => clock.mockRestore())
-  await expect(fetching).rejects.toThrow("no machine that is up has the job's input files: origin is down")
+  const { fetching, states } = await fetchWithoutOrigin('down')
+  states['origin'] = 'removed'
+  await expect(fetching).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
 })
 
 test('a unit does not wait for an input that every replica says it lacks', async () => {
