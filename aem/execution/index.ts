@@ -54,6 +54,7 @@ export {
   mayBeTruncated,
   holdsMergedElements,
   listMergedElements,
+  recordInherited,
   redirectVariables,
   SandboxResults,
   sealResults,
@@ -61,6 +62,7 @@ export {
   Selector,
   UnitLog,
   withBaselineInside,
+  type Sandbox,
   type UnitResults,
 } from './results/index.ts'
 export {

@@ -231,7 +231,7 @@ export class UnitSetup {
         .finally(() => requireNotCancelled(unit))
     if (order.earlierFiles) {
       // The files of earlier attempts come after the baseline, so that they count as results.
-      await recordBaseline(directory)
+      await recordBaseline(directory, this.folders.contentsOf(unit))
       unit.activity = 'restoring the files of its previous attempt'
       await this.#dependencies.restoreFiles?.({ order, directory }, order.earlierFiles, preparation.signal)
       unit.activity = undefined

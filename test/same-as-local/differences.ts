@@ -19,18 +19,20 @@ export interface Difference {
 
 /** The ways in which a job is meant to differ from a local run. Each counts only if roost reported it in `notes`. */
 const DELIBERATE: Readonly<Record<string, (difference: Difference, notes: string, run: Run) => boolean>> = {
-  'a version is kept if it was edited, not sent, in the way of a directory or from another attempt': (
+  'a version is kept if it was not sent, or is from another attempt': (
     { subject },
     notes,
     { midway = [] },
   ) =>
     notes.includes(`is kept as ${subject}\n`) &&
-    (/\.roost-edited$|^scratch\/|^shape\.pt\./.test(subject) || midway.some(({ type }) => type === 'move')),
+    (subject.startsWith('scratch/') || midway.some(({ type }) => type === 'move')),
   'an edit during the run wins, and the command fails': ({ subject, grid }, notes) =>
     notes.includes('notes/plan.txt has changed here since') &&
     (subject === STATUS ? grid === '1' : subject.startsWith('notes/plan.txt.roost-')),
-  "the user's own files are not deleted": ({ subject, local }, notes) =>
-    local === undefined && subject.startsWith('notes/') && notes.includes(`the job deleted 1 file (${subject})`),
+  'a file that exists only in the folder is not deleted, and the command fails': ({ subject, local, grid }, notes) =>
+    subject === STATUS
+      ? grid === '1' && notes.includes('your version exists only here')
+      : local === undefined && notes.includes(`the job deleted 1 file (${subject}), but your version exists only here`),
   "the user's own ignored files are not sent": ({ subject }, notes) =>
     [STDOUT, STATUS].includes(subject) && /ignored files that the job names.*local\.cfg/.test(notes),
   'changes to the repository stay behind': ({ subject }, notes) =>

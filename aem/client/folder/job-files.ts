@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
 import { isWithin } from '../../data/disk/index.ts'
-import { diskPath, parentOf, type Entry } from '../../data/folders/index.ts'
+import { diskPath, parentOf, PROVENANCE_NAME, type Entry } from '../../data/folders/index.ts'
 import {
   selectFiles,
   settleDirectories,
@@ -15,17 +15,22 @@ import {
 } from '../../data/folders/scan/index.ts'
 import { Journal } from '../../data/results/index.ts'
 import type { FolderContext, FolderJob } from './folder-job.ts'
+import { withoutUnfinished } from './fetched-files.ts'
+
+/** Opens the record of the results in a job's folder, if it has one. */
+export function journalOf({ stateDir }: FolderContext, { description, directory }: FolderJob): Journal | undefined {
+  return description.stage.here ? new Journal(stateDir, directory) : undefined
+}
 
 /** Lists a job's inputs. In its folder, that includes what earlier jobs wrote, even if Git ignores it. */
 export async function selectJobFiles(
   context: FolderContext,
   job: FolderJob,
   inputs: readonly LocalInput[],
-  cache: HashCache,
+  { cache, journal }: { readonly cache: HashCache; readonly journal: Journal | undefined },
   onProgress: (entriesCount: number) => void = () => {},
 ): Promise<SettledSelection> {
   const options: SelectOptions = { signal: context.signal, onProgress, isCleared: (file) => cache.knows(file) }
-  const journal = job.description.stage.here ? new Journal(context.stateDir, job.directory) : undefined
   const selection = await (journal
     ? selectWithResults(context, job, inputs, journal, options)
     : selectFiles(inputs, options))
@@ -54,7 +59,8 @@ async function selectWithResults(
     isSetAside: (path) => journal.isSetAside(path),
     laterTimesOf: (path, stats) => journal.laterTimesOf(path, stats),
   }
-  const selection = await selectFiles(inputs, { ...options, earlier })
+  const selected = await selectFiles(inputs, { ...options, earlier })
+  const selection = await withoutUnfinished(selected, journal, { output, named, parents: stage.results ?? [] })
   for (const { path } of selection.results) job.sentResults.add(path)
   const isResult = ({ type, path }: Selection['entries'][number]): boolean =>
     type === 'file' && !isTaken(path) && journal.recordOf(path) !== undefined
@@ -71,8 +77,7 @@ async function selectWithResults(
  * Hashes the names, modes and contents of a job's files, for its idempotency key. Times and the untouched results in its
  * folder are left out, because they change between a submission and its retry. Results that it names as inputs count.
  */
-export function contentDigestOf({ stateDir }: FolderContext, job: FolderJob, entries: readonly Entry[]): string {
-  const journal = job.description.stage.here ? new Journal(stateDir, job.directory) : undefined
+export function contentDigestOf(job: FolderJob, entries: readonly Entry[], journal: Journal | undefined): string {
   const named = new Set(job.inputs.map(({ name }) => name))
   const isNamed = (path: string): boolean => path !== '' && (named.has(path) || isNamed(parentOf(path)))
   const isResult = (path: string): boolean => {
@@ -82,7 +87,7 @@ export function contentDigestOf({ stateDir }: FolderContext, job: FolderJob, ent
   }
   const digest = createHash('sha256')
   for (const entry of entries.toSorted((one, other) => (one.path < other.path ? -1 : 1)))
-    if (entry.type !== 'directory' && !isResult(entry.path))
+    if (entry.type !== 'directory' && entry.path !== PROVENANCE_NAME && !isResult(entry.path))
       digest.update(JSON.stringify([entry.path, entry.mode, entry.type === 'file' ? entry.chunks : entry.target]))
   return digest.digest('hex')
 }

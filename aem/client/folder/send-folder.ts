@@ -18,6 +18,7 @@ import {
   expandInputs,
   HashCache,
   LocalSnapshot,
+  repositoryOf,
   type LocalInput,
   type Selection,
   type SettledSelection,
@@ -31,12 +32,12 @@ import {
   UNCUT_BYTES_MAX,
   type Chunking,
 } from '../../data/folders/index.ts'
-import { Journal } from '../../data/results/index.ts'
 import { mergeFields, type JobFields, type Snapshot } from '../../protocol/index.ts'
 import { leftOutNotes } from '../left-out.ts'
 import { callDaemon, type FolderContext, type FolderJob } from './folder-job.ts'
 import { inPlaceFields, mountedFields } from './in-place.ts'
-import { contentDigestOf, selectJobFiles } from './job-files.ts'
+import { writeProvenance } from './fetched-files.ts'
+import { contentDigestOf, journalOf, selectJobFiles } from './job-files.ts'
 
 /** How much new content a submit directory may have before the user is asked. */
 const UNASKED_BYTES_MAX = 1024 ** 3
@@ -79,7 +80,10 @@ export async function previewFolder(context: FolderContext, job: FolderJob): Pro
   if (mounted) return mounted
   const inputs = inputsOf(job)
   if (await inPlaceFields(context, job).catch(() => undefined)) return undefined
-  const selection = await selectJobFiles(context, job, inputs, cacheFor(inputs))
+  const selection = await selectJobFiles(context, job, inputs, {
+    cache: cacheFor(inputs),
+    journal: journalOf(context, job),
+  })
   context.output?.progress(`would send ${subjectOf(job)}: ${contentsText(selection)}`)
   const rates = (await fetchLinks(context.fetch).catch(() => [])).map(({ send }) => send)
   const bytes = sizeOf(selection.entries)
@@ -142,7 +146,15 @@ class Upload {
     const { signal, output, sign } = this.#context
     const onProgress = (count: number): void => this.#line?.update(() => `listing files: ${count}`)
     const readAtMs = Date.now()
-    const selection = await selectJobFiles(this.#context, this.#job, this.#inputs, this.#cache, onProgress)
+    const journal = journalOf(this.#context, this.#job)
+    const head = journal && repositoryOf(journal.directory).readHead()
+    const selection = await selectJobFiles(
+      this.#context,
+      this.#job,
+      this.#inputs,
+      { cache: this.#cache, journal },
+      onProgress,
+    )
     // A script that worked once must not stop to ask because of its own results.
     const resultBytes = sizeOf(selection.results)
     const chunking = this.#chooseChunking(selection)
@@ -157,7 +169,10 @@ class Upload {
       signal,
       onProgress: (bytes) => reading(bytes, unhashedBytes),
     })
-    const snapshot = await local.take(selection)
+    using provenance = journal && (await writeProvenance(journal, this.#job.description, selection))
+    const snapshot = await local.take(
+      provenance ? { ...selection, entries: [...selection.entries, provenance.entry] } : selection,
+    )
     const statement = encode(
       await sign(SEND_FOLDER_ACTION, { controller, sha256: snapshot.sha256, ...this.#plan(snapshot) }),
     )
@@ -182,9 +197,8 @@ class Upload {
     output?.progress(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${newContent} new)`)
     reportOmissions(output, this.#job, selection, local.growing)
     suggestOwnInput(output, this.#job, selection)
-    if (this.#job.description.stage.here)
-      new Journal(this.#context.stateDir, this.#job.directory).recordUpload(readAtMs)
-    this.#job.onDigest?.(contentDigestOf(this.#context, this.#job, local.entries))
+    journal?.recordUpload(snapshot.sha256, { readAtMs, head })
+    this.#job.onDigest?.(contentDigestOf(this.#job, local.entries, journal))
     return snapshot
   }
 

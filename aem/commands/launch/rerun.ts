@@ -27,7 +27,7 @@ import {
 import { recallExported } from '../exported-variables.ts'
 import { learnRerunsOf, withRunLabels } from '../grid-runs.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
-import { withEarlierResults, withoutChangedResults } from '../results/index.ts'
+import { withEarlierResults, withStartLabel } from '../results/index.ts'
 import { withContinuation } from './continuation.ts'
 import { modifiedMsOf, planFile } from './file-plans.ts'
 import { runInForeground } from './follow.ts'
@@ -124,15 +124,14 @@ export async function planRerun(
     raw: mergeFields(labelled, await linkedFilesFor(context, past.description)),
     repeats,
   })
-  const original = recipe ? undefined : stored.description
-  const linked = (await withEarlierResults(context, unlinked, [], original)).raw as JobFields
+  const linked = (await withEarlierResults(context, unlinked)).raw as JobFields
   const continued = {
     ...unlinked,
     raw: startsOver
       ? linked
       : part.runs.reduce((fields, run) => withContinuation(context, run, fields, { failed, deps }), linked),
   }
-  const current = continued.raw === linked ? continued : await withoutChangedResults(context, continued)
+  const current = continued.raw === linked ? continued : await withStartLabel(context, continued)
   const plan = { ...unlinked, raw: current.raw as JobFields }
   warnAboutDestination(context, past, { failed, plan })
   const { envFrom } = readDescription(plan.raw)

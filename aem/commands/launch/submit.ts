@@ -78,10 +78,9 @@ export async function submit(
     submissionOf,
   })
   for (const { id } of jobs.map((job) => accepted.get(job)!)) await announce(id, options)
-  const pipeline = [...accepted.values()].map(({ id }) => id)
   let status = 0
   for (const [job, submitted] of options.wait ? accepted : []) {
-    const finished = await finishJob(context, submitted.id, job.description, pipeline)
+    const finished = await finishJob(context, submitted.id, job.description)
     accepted.set(job, { ...submitted, ...finished.report })
     const isFailedArray = job.description.array !== undefined && finished.status !== 0
     status ||= (isFailedArray && (await arrayStatusOf?.(submitted.id))) || finished.status

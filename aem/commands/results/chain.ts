@@ -8,7 +8,6 @@ import {
   SAME_ELEMENT,
   submittedIdOf,
   type Dependency,
-  type JobDescription,
   type JobFields,
 } from '../../protocol/index.ts'
 import { Journal } from '../../data/results/index.ts'
@@ -16,10 +15,7 @@ import type { JobList, ResultPlan } from '../../service/index.ts'
 import { findJob, itemFileOf, requestJson, shortId, type Submittable } from '../../client/index.ts'
 import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
-import { withoutChangedResults } from './changed-results.ts'
-import { warnOfNewerResults } from './newer-results.ts'
 import { ownPlan } from './plan.ts'
-import { fitToStoredFolder } from './stored-chain.ts'
 
 /** How many jobs with a singleton's name are checked for its folder. */
 const NAMESAKES_COUNT_MAX = 10
@@ -28,13 +24,12 @@ const NAMESAKES_COUNT_MAX = 10
  * Lets a job see what its dependencies wrote, as it would on a shared file system. Lists those that ran in a copy of
  * the same folder in `stage.results`, after the jobs that they built on, and warns about the others. A partial
  * rerun of an array comes after the runs that have its other elements. `pipeline` has the jobs that are being
- * submitted with this one. `original` is the job whose stored folder a rerun uses.
+ * submitted with this one.
  */
 export async function withEarlierResults(
   context: CommandContext,
   job: Submittable,
   pipeline?: readonly string[],
-  original?: JobDescription,
 ): Promise<Submittable> {
   const { stage, after = [], singleton, name, array, each } = readDescription(job.raw)
   if (!stage.here || stage.results) return job
@@ -71,12 +66,11 @@ export async function withEarlierResults(
         'warning',
       )
   }
-  const listed = original?.stage.results ? await fitToStoredFolder(context, original, [...results]) : [...results]
+  const listed = [...results]
   if (listed.length > EARLIER_JOBS_MAX)
     context.output.progress(`${name} sees only the files of the last ${EARLIER_JOBS_MAX} jobs in its chain`, 'warning')
   const raw = mergeFields(job.raw as JobFields, { stage: { results: listed.slice(-EARLIER_JOBS_MAX) } })
-  await warnOfNewerResults(context, { ...job, raw }, pipeline)
-  return withoutChangedResults(context, { ...job, raw }, pipeline)
+  return { ...job, raw }
 }
 
 /** Warns if unfinished dependencies are likely to change the items, or if stale-items.ts could not notice that. */

@@ -4,18 +4,16 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { barText, ProgressLine } from '../../../lib/terminal/index.ts'
 import { diskError } from '../../data/disk/index.ts'
-import { ignoredIn } from '../../data/folders/scan/index.ts'
+import { Merge, UserFolder, type FetchedJob } from '../../data/merge/index.ts'
 import { earlierJobFor, parseElementId, submittedIdOf } from '../../protocol/index.ts'
 import {
+  byName,
   DisplacedFiles,
-  download,
   hasBuildFile,
   Journal,
   listForDownload,
   listResults,
-  Merge,
   touchEdits,
-  type FetchedJob,
   type ResultSource,
   type ResultUnit,
   type Selection,
@@ -23,16 +21,16 @@ import {
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId } from '../../client/index.ts'
 import { learnRerunsOf } from '../grid-runs.ts'
-import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
+import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
 import { findPlan, unitDirectory } from './plan.ts'
 import { currentResultsOf, warnOfOldFiles, type CurrentResults } from './repeated-elements.ts'
 import { FetchReport, filesText } from './report.ts'
-import { folderPath, isSubmitDirectory } from './submit-directory.ts'
+import { folderPath, isSubmitDirectory, requireSameBranch, uploadFor } from './submit-directory.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { resultSource } from './source.ts'
 import { staleItemsError } from './stale-items.ts'
 
-interface FetchOptions extends Pick<BringBackOptions, 'pipeline'>, Partial<Pick<CurrentResults, 'repeatedElements'>> {
+interface FetchOptions extends Partial<Pick<CurrentResults, 'repeatedElements'>> {
   readonly to: string
   readonly force?: boolean | undefined
   readonly merge?: boolean | undefined
@@ -48,8 +46,6 @@ interface FetchOptions extends Pick<BringBackOptions, 'pipeline'>, Partial<Pick<
 export interface BringBackOptions {
   /** Searches the job's output for errors, because the user has not seen it. */
   readonly checksOutput?: boolean
-  /** The jobs that were submitted together with it. */
-  readonly pipeline?: readonly string[] | undefined
 }
 
 export interface BroughtBack {
@@ -65,7 +61,7 @@ export interface BroughtBack {
 export async function bringBack(
   interruptible: CommandContext,
   id: string,
-  { checksOutput, pipeline }: BringBackOptions = {},
+  { checksOutput }: BringBackOptions = {},
 ): Promise<BroughtBack> {
   const signal = interruptible.signal.aborted ? new AbortController().signal : interruptible.signal
   const fetch: CommandContext['fetch'] = (input, init) => interruptible.fetch(input, { ...init, signal })
@@ -74,8 +70,7 @@ export async function bringBack(
   try {
     const plan = await findPlan(context, id)
     const { folder, outputs = [] } = plan
-    if (folder && !folder.isShared)
-      await fetchFolder(context, plan, { to: folderPath(context, plan), pipeline }, report)
+    if (folder && !folder.isShared) await fetchFolder(context, plan, { to: folderPath(context, plan) }, report)
     else if (!folder && outputs.length > 0)
       await fetchResults(context, plan, { to: '.', selection: { outputs }, updates: true }, report)
     const paths = [...new Set(report.files.map(({ path }) => path))]
@@ -104,7 +99,8 @@ export async function fetchFolder(
     const { plan: current, repeatedElements } = await currentResultsOf(context, run)
     await fetchResults(context, current, { ...options, merge, repeatedElements }, report)
   }
-  for (const id of jobOf(plan).after) {
+  if (!options.force) requireSameBranch(context, plan, options.to)
+  for (const id of parentsOf(plan)) {
     if (new Journal(context.stateDir, options.to).hasFetched(id)) continue
     const earlier = await findPlan(context, id).catch((thrown: unknown) => report.fail(asRoostError(thrown)))
     if (earlier?.isArray) await learnRerunsOf(context, [id])
@@ -118,10 +114,10 @@ export async function fetchFolder(
 export async function fetchResults(
   context: CommandContext,
   plan: ResultPlan,
-  { to, force, merge, umask, selection, pipeline, repeatedElements, updates = false, ...options }: FetchOptions,
+  { to, force, merge, umask, selection, repeatedElements, updates = false, ...options }: FetchOptions,
   report: FetchReport,
 ): Promise<void> {
-  const [job, source] = [jobOf(plan), options.source ?? resultSource(context, plan.id)]
+  const source = options.source ?? resultSource(context, plan.id)
   const isMerged = plan.folder !== undefined || merge
   const directoryOf = (unit: ResultUnit): string => (isMerged ? '' : unitDirectory(plan, unit))
   // The files of several units are also compared with each other.
@@ -132,18 +128,12 @@ export async function fetchResults(
   const journal = new Journal(context.stateDir, to)
   const displacedFiles = new DisplacedFiles(context.stateDir)
   displacedFiles.expire()
-  const isIgnored = ignoredIn(journal.directory)
-  const merging = new Merge(journal, { ...job, updates: job.updates || updates }, listing.entries, {
-    to,
+  const job = { ...jobOf(context, plan), repeatedElements, updates: plan.folder !== undefined || updates }
+  const folder = new UserFolder(journal, job, listing.entries, { displacedFiles, suffixOf })
+  const merging = new Merge(to, folder, {
     force,
     umask,
-    displacedFiles,
-    partialReruns: partialRerunsOf(context, submittedIdOf(plan.id)),
-    repeatedElements,
-    completedRuns: runsCompletedBy(context, submittedIdOf(plan.id)),
-    parallel: plan.folder && { pipeline: pipeline ?? [] },
-    suffixOf,
-    isIgnored: (name) => plan.folder !== undefined && isIgnored(join(journal.directory, name)),
+    hasBases: job.updates,
     suffix: isMerged || updates ? suffixOf(plan.id) : undefined,
     followsLinks: !isMerged && selection?.outputs !== undefined,
   })
@@ -154,10 +144,14 @@ export async function fetchResults(
   }
   const failOnDisk = (thrown: unknown): void =>
     report.fail(diskError(thrown, `cannot update ${to}`, 'DIRECTORY_UNWRITABLE'))
-  if (plan.folder && plan.hasEnded && !selection) await merging.clearWay().catch(failOnDisk)
-  await merging.planDatabases().catch(failOnDisk)
-  const variants = isMerged ? await merging.findVariants() : undefined
-  const downloaded = await download(source, listing.entries, merging.destination, { directoryOf, variants, onProgress })
+  const sorted = listing.entries.toSorted((one, other) => byName(one.entry, other.entry))
+  const hasOneTree = isMerged || plan.units.every((unit) => directoryOf(unit) === '')
+  if (hasOneTree) await merging.plan(sorted).catch(failOnDisk)
+  if (plan.folder && plan.hasEnded && !selection) await merging.clearWay(sorted).catch(failOnDisk)
+  const downloaded = await merging.download(source, listing.entries, {
+    onProgress,
+    ...(!hasOneTree && { directoryOf }),
+  })
   line?.end()
   const isComplete = listing.failures.length === 0 && downloaded.skipped.every(({ error }) => !error)
   const isFinal = !selection && plan.hasEnded && isComplete
@@ -165,16 +159,17 @@ export async function fetchResults(
   const isForProject = plan.folder !== undefined && (isFinal || isSubmitDirectory(context, plan, to))
   const hasArrived = downloaded.placed.length > 0
   try {
-    if (plan.folder) merging.recordDirectories()
-    if (isFinal && plan.folder && !plan.missingCount) await merging.applyDeletions()
-    if (isFinal && hasArrived) merging.markFetched()
-    else if (isForProject && hasArrived) merging.markPartlyFetched()
+    if (plan.folder) folder.recordDirectories(merging.destination)
+    if (isFinal && plan.folder && !plan.missingCount)
+      await merging.applyDeletions([...sorted, ...(await folder.listVanished(merging.destination))])
+    if (isFinal && (hasArrived || isForProject)) folder.markFetched(merging.removed)
+    else if (isForProject && hasArrived) folder.markPartlyFetched()
   } catch (thrown) {
     failOnDisk(thrown)
   }
   journal.save()
   if (isForProject && hasArrived) await markEdits(context, to)
-  report.addMerge(merging, to, displacedFiles.directory)
+  report.addMerge(merging, folder, to, displacedFiles.directory)
   if (context.signal.aborted) throw new RoostError('CANCELLED', 'interrupted before all files were fetched')
   report.addListing(plan, listing)
   report.addDownload(plan, downloaded, { to, force })
@@ -206,7 +201,24 @@ function suffixOf(id: string): string {
   return `.roost-${shortId(id)}`
 }
 
-function jobOf({ id, submittedAtMs, units, folder, after = [] }: ResultPlan): FetchedJob {
-  const earlier = after.map((job) => earlierJobFor(job, parseElementId(id)?.element))
-  return { id, submittedAtMs, units, updates: folder !== undefined, after: earlier }
+function parentsOf({ id, after = [] }: ResultPlan): string[] {
+  return after.map((job) => earlierJobFor(job, parseElementId(id)?.element))
+}
+
+function jobOf(context: CommandContext, plan: ResultPlan): Omit<FetchedJob, 'updates'> {
+  const { id, units, folder, submittedAtMs } = plan
+  const repeated = new Map<string, boolean>()
+  const unrecorded = { knownUntil: folder ? 0 : Infinity, readAtMs: submittedAtMs }
+  return {
+    id,
+    units,
+    after: parentsOf(plan),
+    upload: uploadFor(context.stateDir, plan) ?? unrecorded,
+    repeats(job) {
+      if (!repeated.has(job)) repeated.set(job, rerunsOf(context, submittedIdOf(job)).includes(submittedIdOf(id)))
+      return repeated.get(job)!
+    },
+    partialReruns: partialRerunsOf(context, submittedIdOf(id)),
+    completedRuns: runsCompletedBy(context, submittedIdOf(id)),
+  }
 }

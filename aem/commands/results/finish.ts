@@ -13,23 +13,14 @@ export async function withEarlierResults(
   context: CommandContext,
   job: Submittable,
   pipeline?: readonly string[],
-  original?: JobDescription,
 ): Promise<Submittable> {
   const { after, singleton } = job.raw as JobFields
   if (!after && !singleton) return withStartLabel(context, job)
-  return withStartLabel(
-    context,
-    await (await import('./chain.ts')).withEarlierResults(context, job, pipeline, original),
-  )
-}
-
-/** Lets the folder stand in for the earlier jobs whose fetched results the user has changed (changed-results.ts). */
-export async function withoutChangedResults(context: CommandContext, job: Submittable): Promise<Submittable> {
-  return withStartLabel(context, await (await import('./changed-results.ts')).withoutChangedResults(context, job))
+  return withStartLabel(context, await (await import('./chain.ts')).withEarlierResults(context, job, pipeline))
 }
 
 /** Labels a partial rerun by the files that it starts with (repeated-elements.ts). It follows every change of those. */
-async function withStartLabel(context: CommandContext, job: Submittable): Promise<Submittable> {
+export async function withStartLabel(context: CommandContext, job: Submittable): Promise<Submittable> {
   const labels = (job.raw as JobFields)['labels'] as JobFields | undefined
   return labels?.[RUN_LABELS.partOf] ? (await import('./repeated-elements.ts')).withStartLabel(context, job) : job
 }
@@ -57,12 +48,7 @@ export interface FinishedJob {
 }
 
 /** `submit --wait`: waits for a job and fetches its results. Ctrl-C leaves the job running, as with sbatch. */
-export async function finishJob(
-  context: CommandContext,
-  id: string,
-  { stage }: JobDescription,
-  pipeline: readonly string[],
-): Promise<FinishedJob> {
+export async function finishJob(context: CommandContext, id: string, { stage }: JobDescription): Promise<FinishedJob> {
   const fetches = stage.here !== undefined || (stage.out.length > 0 && stage.to === undefined)
   const warnings = new Set<string>()
   const warn = (text: string): void => {
@@ -74,7 +60,7 @@ export async function finishJob(
   const ended = await jobEnd(context, { id, lastNumber: 1 }, warn).catch(async (thrown: unknown) => {
     if (!context.signal.aborted) throw asRoostError(thrown)
     const short = shortId(id)
-    if (fetches) await bringBack(context, id, { pipeline })
+    if (fetches) await bringBack(context, id)
     throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`, {
       hint: `job ${short} continues; fetch its results with \`roost get ${short}\`, or stop it with \`roost cancel ${short}\``,
     })
@@ -83,7 +69,7 @@ export async function finishJob(
   warnOfLikelyCauses(context, id, state)
   if (state !== 'done') context.output.progress(`job ${id} ${state}: ${inLocalTime(reason)}`)
   const [back] = await Promise.all([
-    fetches ? bringBack(context, id, { checksOutput: true, pipeline }) : undefined,
+    fetches ? bringBack(context, id, { checksOutput: true }) : undefined,
     awaitBackups(context, id),
   ])
   return {

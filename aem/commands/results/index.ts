@@ -1,6 +1,6 @@
 export { registerResults, resultActions } from './register.ts'
 export { sharesOutput, watchJob } from './watch.ts'
-export { awaitBackups, bringBack, finishJob, withEarlierResults, withoutChangedResults } from './finish.ts'
+export { awaitBackups, bringBack, finishJob, withEarlierResults, withStartLabel } from './finish.ts'
 export { warnOfLikelyCauses } from './likely-causes.ts'
 export type { ListedFile, ResultsReply } from './web-results.ts'
 export { loadLogs, loadLosses, loadResultFiles } from './lazy.ts'

@@ -94,7 +94,7 @@ function filesOf(
   isWanted: (element: number) => boolean,
 ): string[] {
   const journal = new Journal(stateDir, directory)
-  const folder = new Destination(journal.directory, { policy: { decide: () => 'keep' } })
+  const folder = Destination.forReading(journal.directory)
   return journal
     .fileRecords()
     .filter(({ job, unit }) => runs.includes(submittedIdOf(job)) && isWanted(elementOf(unit) ?? -1))

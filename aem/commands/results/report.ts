@@ -2,14 +2,8 @@ import { dirname, join } from 'node:path'
 import { RoostError, type Plain } from '../../../overlay/index.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
 import { missingOutputs, missingOutputsText } from '../../data/disk/index.ts'
-import {
-  cachesIn,
-  unitLabel,
-  type Download,
-  type Listing,
-  type Merge,
-  type ResultUnit,
-} from '../../data/results/index.ts'
+import type { Merge, UserFolder } from '../../data/merge/index.ts'
+import { cachesIn, unitLabel, type Download, type Listing, type ResultUnit } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId } from '../../client/index.ts'
 import { missingUnitsError } from './plan.ts'
@@ -37,6 +31,8 @@ export class FetchReport {
   readonly #contested = new Map<string, string>()
   readonly #output: Output
   readonly #printsPaths: boolean
+  /** The groups of the merge that was added last. */
+  #diverted: Merge['diverted'] | undefined
   #warningsCount = 0
   #error: RoostError | undefined
 
@@ -103,8 +99,13 @@ export class FetchReport {
   }
 
   /** Reports the local files that were renamed, removed or replaced. `displacedTo` has their previous versions. */
-  addMerge({ kept, removed, contested, displaced }: Merge, to: string, displacedTo = ''): void {
-    for (const [name, job] of contested) this.#contested.set(name, job)
+  addMerge({ removed, conflicts, diverted }: Merge, folder: UserFolder, to: string, displacedTo = ''): void {
+    const { kept, displaced } = folder
+    this.#diverted = diverted
+    for (const [name, { origin }] of conflicts) {
+      const job = origin === 'parallel' ? folder.writerOf(name) : undefined
+      if (job) this.#contested.set(diverted.rootOf(name) ?? name, job)
+    }
     for (const { name, keptAs, isEdited } of kept) {
       const path = join(to, keptAs)
       this.#kept.push({ name, path })
@@ -112,22 +113,22 @@ export class FetchReport {
       this.#warn(`${version} of ${join(to, name)} is kept as ${path}`)
     }
     for (const name of removed) this.#removed.add(name)
-    if (removed.size > 0)
-      this.#output.progress(`removed earlier results that the job deleted: ${someOf([...removed].sort())}`)
+    if (removed.size > 0) this.#output.progress(`removed what the job deleted: ${someOf([...removed].sort())}`)
     for (const name of displaced) this.#displaced.push({ name, path: join(displacedTo, name) })
     if (displaced.length > 0)
       this.#output.progress(`previous versions of ${someOf(displaced.toSorted())} are in ${displacedTo}`, 'warning')
   }
 
-  /** Reports the changes that were not applied: caches, and deletions of anything but untouched results. */
-  addLeftBehind({ id, folder }: ResultPlan, { entries }: Listing, { removed }: Merge): void {
+  /** Reports the changes that were not applied: caches, and deletions that conflict. */
+  addLeftBehind({ id, folder }: ResultPlan, { entries }: Listing, { undeleted }: Merge): void {
     // A deleted directory has no base.
-    const deleted = entries.flatMap(({ entry }) => (folder && entry.type === 'deleted' && entry.base ? entry.name : []))
-    for (const name of deleted) this.#deleted.add(name)
-    const left = [...new Set(deleted)].filter((name) => !removed.has(name))
-    if (left.length > 0) {
-      const outcome = removed.size > 0 ? 'your copies were kept' : 'nothing was deleted here'
-      this.#output.progress(`the job deleted ${filesText(left.length, left)}; ${outcome}`, 'warning')
+    for (const { entry } of entries) if (folder && entry.type === 'deleted' && entry.base) this.#deleted.add(entry.name)
+    if (undeleted.size > 0) {
+      const names = [...undeleted].sort()
+      const message = `the job deleted ${filesText(names.length, names)}, but your version exists only here and was kept`
+      const hint = `delete yours too, or let \`roost get ${shortId(id)} --force\` do that`
+      if (this.#error) this.#warn(message)
+      this.fail(new RoostError('CONFLICT', message, { hint }))
     }
     const caches = cachesIn(entries)
     if (caches.length > 0)
@@ -158,22 +159,29 @@ export class FetchReport {
 
   #addLocalConflicts({ id }: ResultPlan, placed: Download['placed'], to: string): void {
     const conflicts = placed.filter(({ name, placement }) => placement.outcome === 'refused' || placement.name !== name)
+    const reported = new Set<string>()
     for (const { unit, entry, name, placement } of conflicts) {
-      const [local, path] = [join(to, name), join(to, placement.name)]
+      const path = join(to, placement.name)
+      const root = this.#diverted?.rootOf(name) ?? name
+      const local = join(to, root)
       const isKept = placement.outcome !== 'refused'
       this.#conflicts.push({ ...unitFields(unit), name: entry.name, cause: 'local', ...(isKept && { path }) })
-      const other = this.#contested.get(name)
+      if (reported.has(root)) continue
+      reported.add(root)
+      const keptAs = placement.name.slice(0, placement.name.length - (name.length - root.length))
+      const other = this.#contested.get(root)
       const reason = other
         ? `was also written by job ${shortId(other)}, which ran in parallel`
-        : conflictReason(name, placement.name, entry.base)
-      if (isKept) this.#warn(`${local} ${reason}; the job's version is ${path}`)
+        : conflictReason(root, keptAs, entry.base)
+      if (isKept) this.#warn(`${local} ${reason}; the job's version is ${join(to, keptAs)}`)
       else {
         if (conflicts.length > 1) this.#warn(`${local} already exists`)
         this.fail(new RoostError('CONFLICT', `${local} already exists`, { hint: 'use --force to overwrite it' }))
       }
     }
-    const others = conflicts.filter(({ name, placement }) => !isBelowObstacle(name, placement.name))
-    const isUnsent = others.some(({ entry, name }) => !entry.base && !this.#contested.has(name))
+    const rootOf = (name: string): string | undefined => this.#diverted?.rootOf(name)
+    const others = conflicts.filter(({ name, placement }) => rootOf(name) || !isBelowObstacle(name, placement.name))
+    const isUnsent = others.some(({ entry, name }) => !entry.base && !this.#contested.has(rootOf(name) ?? name))
     const advice =
       (others.length < conflicts.length
         ? ', which writes through your links to directories; move anything else out of the way'
@@ -186,14 +194,17 @@ export class FetchReport {
   /** Reports the names that have several versions, and returns them. */
   #addVariants(placed: Download['placed'], to: string): string[] {
     const variants = Map.groupBy(
-      placed.filter(({ isVariant }) => isVariant),
-      ({ entry }) => entry.name,
+      placed.filter(({ variantOf }) => variantOf !== undefined),
+      ({ variantOf }) => variantOf!,
     )
-    for (const [name, others] of variants) {
-      const kept = others.map(({ unit, placement }) => ({ ...unitFields(unit), name, path: join(to, placement.name) }))
-      for (const one of kept) this.#conflicts.push({ ...one, cause: 'units' })
-      const paths = someOf(kept.map(({ path }) => path))
-      this.#warn(`${join(to, name)} is the first of ${others.length + 1} versions; also kept: ${paths}`)
+    for (const [root, others] of variants) {
+      const roots = new Set<string>()
+      for (const { unit, entry, placement } of others) {
+        const path = join(to, placement.name)
+        this.#conflicts.push({ ...unitFields(unit), name: entry.name, path, cause: 'units' })
+        roots.add(path.slice(0, path.length - (entry.name.length - root.length)))
+      }
+      this.#warn(`${join(to, root)} is the first of ${roots.size + 1} versions; also kept: ${someOf([...roots])}`)
     }
     return [...variants.keys()]
   }

@@ -61,9 +61,10 @@ async function findChange(context: CommandContext, job: Job): Promise<string | u
   const last = results.findLast(({ entry }) => entry.name === nameOf(file))
   if (last?.entry.type !== 'file') return undefined
   // The user may have edited a list that was fetched before the submission.
-  const record = new Journal(context.stateDir, directory).recordOf(last.entry.name)
-  if (record && submittedIdOf(record.job) === submittedIdOf(last.jobId) && record.atMs < job.submittedAtMs)
-    return undefined
+  const journal = new Journal(context.stateDir, directory)
+  const { knownUntil = 0 } = (stage.snapshot && journal.uploadOf(stage.snapshot.sha256)) ?? {}
+  const record = journal.recordOf(last.entry.name)
+  if (record && submittedIdOf(record.job) === submittedIdOf(last.jobId) && record.atMs <= knownUntil) return undefined
   return JSON.stringify(await itemsIn(context, last, each)) === JSON.stringify(items) ? undefined : `rewrote ${file}`
 }
 
@@ -94,7 +95,7 @@ export function changeOfMatches(
 async function itemsIn(context: CommandContext, list: Inherited, each: Each): Promise<readonly string[]> {
   const directory = mkdtempSync(join(tmpdir(), 'roost-items-'))
   try {
-    const destination = new Destination(directory, { policy: { decide: () => 'replace' } })
+    const destination = new Destination(directory, { policy: { decide: () => 'take' } })
     const { skipped } = await download(resultSource(context, list.jobId), [list], destination)
     if (skipped[0]) throw new RoostError('TRANSFER_FAILED', skipped[0].reason)
     const source = each.lines !== undefined ? 'lines' : each.table !== undefined ? 'table' : 'commands'

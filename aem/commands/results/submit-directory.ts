@@ -3,7 +3,8 @@ import { dirname, relative } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isWithin } from '../../data/disk/index.ts'
-import { directoryIdentityOf, sentIdentityOf } from '../../data/results/index.ts'
+import { repositoryOf, type Head } from '../../data/folders/scan/index.ts'
+import { directoryIdentityOf, uploadOf, type Upload } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId } from '../../client/index.ts'
 
@@ -14,10 +15,10 @@ type Context = Pick<CommandContext, 'stateDir' | 'output'>
  * found from within. Throws `CONFLICT` if another has taken its name, unless the user is in that one.
  */
 export function folderPath({ stateDir, output }: Context, plan: ResultPlan): string {
-  const { id, folder, submittedAtMs } = plan
+  const { id, folder } = plan
   if (!folder?.isLocal || folder.directory === undefined) return '.'
   const { directory } = folder
-  const sent = sentIdentityOf(stateDir, directory, submittedAtMs)
+  const sent = uploadFor(stateDir, plan)?.identity
   const hasMoved = sent !== undefined && sent !== directoryIdentityOf(directory)
   const renamed = hasMoved ? findFromWithin(sent) : undefined
   if (renamed !== undefined) return renamed
@@ -36,11 +37,39 @@ export function folderPath({ stateDir, output }: Context, plan: ResultPlan): str
 }
 
 /** Returns whether a path leads to the directory that a job was sent from, under whatever name. */
-export function isSubmitDirectory({ stateDir }: Context, { folder, submittedAtMs }: ResultPlan, path: string): boolean {
+export function isSubmitDirectory({ stateDir }: Context, plan: ResultPlan, path: string): boolean {
+  const { folder } = plan
   if (folder?.directory === undefined || !existsSync(path)) return false
-  const sent = sentIdentityOf(stateDir, folder.directory, submittedAtMs)
+  const sent = uploadFor(stateDir, plan)?.identity
   if (sent !== undefined && sent === directoryIdentityOf(path)) return true
   return existsSync(folder.directory) && realpathSync.native(folder.directory) === realpathSync.native(path)
+}
+
+/** Returns this machine's record of the upload of a job's folder. */
+export function uploadFor(stateDir: string | undefined, { folder }: ResultPlan): Upload | undefined {
+  return folder?.directory && folder.snapshot ? uploadOf(stateDir, folder.directory, folder.snapshot) : undefined
+}
+
+/**
+ * Throws `CONFLICT` if a job's folder has moved on to another Git branch. A branch that was renamed or deleted cannot be
+ * returned to, and a new one at the same commit has the same files.
+ */
+export function requireSameBranch(context: Context, plan: ResultPlan, path: string): void {
+  const sent = isSubmitDirectory(context, plan, path) ? uploadFor(context.stateDir, plan)?.head : undefined
+  if (!sent) return
+  const repository = repositoryOf(realpathSync.native(path))
+  const now = repository.readHead()
+  if (!now || now.commit === sent.commit || (sent.branch !== undefined && now.branch === sent.branch)) return
+  if (sent.branch !== undefined && !repository.hasBranch(sent.branch)) return
+  const nameOf = ({ branch, commit }: Head): string => (branch ? `branch ${branch}` : `commit ${commit.slice(0, 10)}`)
+  const command = `roost get ${shortId(plan.id)}`
+  throw new RoostError(
+    'CONFLICT',
+    `job ${shortId(plan.id)} ran on ${nameOf(sent)}, but the folder is on ${nameOf(now)}`,
+    {
+      hint: `return there and run \`${command}\`, or add --to DIRECTORY, or --force to take its results here`,
+    },
+  )
 }
 
 /** Finds a directory by its identity among the current one and those above it. */

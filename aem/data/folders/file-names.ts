@@ -27,3 +27,6 @@ export function parentOf(path: string): string {
 export function decodePath(bytes: Buffer): string {
   return decodeEscapedParts(bytes, /[^/\0\n]+/g)
 }
+
+/** The file in a snapshot that tells a worker which of the folder's files are results. */
+export const PROVENANCE_NAME = '.roost-provenance'

@@ -6,9 +6,11 @@ export {
   UNCUT_BYTES_MAX,
   type Chunking,
 } from './chunking.ts'
-export { decodePath, diskPath, listNames, parentOf, readTarget } from './file-names.ts'
+export { decodePath, diskPath, listNames, parentOf, PROVENANCE_NAME, readTarget } from './file-names.ts'
 export {
+  chunkingOf,
   chunksOf,
+  contentIdOf,
   contentOf,
   decodeManifest,
   decodeRoot,

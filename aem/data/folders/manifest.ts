@@ -89,6 +89,21 @@ export function contentOf(chunks: readonly Chunk[], chunking: Chunking): Content
   return needsSizes(size, chunking) ? { ...content, sizes: chunks.map(({ bytes }) => bytes) } : content
 }
 
+/**
+ * Names a content without reading it: by its SHA-256 if it is at most one chunk, and otherwise by the chunking and the hash
+ * of its chunks' hashes, as in `fixed:1f3a…`.
+ */
+export function contentIdOf({ chunks, sizes }: Content): string {
+  if (chunks.length <= 1) return chunks[0] ?? sha256Of('')
+  const chunking: Chunking = sizes ? 'content-defined' : 'fixed'
+  return `${chunking}:${sha256Of(chunks.join(''))}`
+}
+
+/** Returns the chunking that a content's id depends on, unless it is a plain SHA-256. */
+export function chunkingOf(contentId: string): Chunking | undefined {
+  return (['fixed', 'content-defined'] as const).find((chunking) => contentId.startsWith(`${chunking}:`))
+}
+
 export function sizeOfChunks(chunks: readonly Chunk[]): number {
   return chunks.reduce((sum, { bytes }) => sum + bytes, 0)
 }

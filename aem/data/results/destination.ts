@@ -2,34 +2,27 @@ import { createHash, randomUUID } from 'node:crypto'
 import * as fs from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { isAbandonedPart, isPartName, partNameFor } from '../../../lib/common/disk/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
+import { BoundedMap, RoostError } from '../../../overlay/index.ts'
 import { isSafeName, isWithin } from '../disk/index.ts'
-import type { FileEntry, LinkEntry, ResultEntry } from './entries.ts'
-import { readRange, sha256Of } from './file-io.ts'
+import type { Base, FileEntry, LinkEntry } from './entries.ts'
 import { ignoringErrors } from './journal-file.ts'
+import { inspectFile, linkDigest, type LocalFile } from './local-file.ts'
 
-/** Times pass through floating-point seconds when they are set, which loses a few microseconds. */
-const MTIME_TOLERANCE_MS = 0.01
 /** Results are always readable by their owner, and never writable by everyone. */
 const safeMode = (mode: number): number => (mode & 0o775) | 0o400
 const NAME_BYTES_MAX = 255
-
-/** A file or link that is already in the destination. `digest` is a file's SHA-256, or a link's target after `->`. */
-export interface LocalFile {
-  readonly name: string
-  readonly stats: fs.Stats
-  readonly digest: string
-}
+/** How many inspected files are remembered. A merge looks at each up to three times. */
+const INSPECTED_COUNT_MAX = 10_000
 
 /**
  * `keep` leaves the local file and drops the result. `conflict` gives the result another name, if the destination has a
  * suffix, and `set-aside` gives the local file one.
  */
-export type Decision = 'replace' | 'keep' | 'conflict' | 'set-aside'
+export type Decision = 'take' | 'keep' | 'conflict' | 'set-aside'
 
 /** Decides which local files may be replaced. */
 export interface ReplacePolicy {
-  decide(local: LocalFile, entry: FileEntry | LinkEntry): Decision
+  decide(local: LocalFile, entry: FileEntry | LinkEntry, digest: string): Decision
   /** Called when a local file has the contents of a result. `previous` is what had the name before. */
   record?(name: string, digest: string, entry: FileEntry | LinkEntry, previous: LocalFile | undefined): void
   /** Returns another name for a result that must not take its own, even if that is free. */
@@ -74,10 +67,22 @@ export class Destination {
   readonly #options: DestinationOptions
   /** The directories that are known to exist, each with its actual name. */
   readonly #directories = new Map<string, string>()
+  readonly #inspected = new BoundedMap<string, { readonly local: LocalFile; readonly base: Base | undefined }>(
+    INSPECTED_COUNT_MAX,
+  )
 
   constructor(root: string, options: DestinationOptions) {
     this.root = root
     this.#options = options
+  }
+
+  static forReading(root: string): Destination {
+    return new Destination(root, { policy: { decide: () => 'keep' } })
+  }
+
+  /** Returns the name that the policy gives to a result. */
+  nameFor(wanted: string): string {
+    return this.#options.policy.divert?.(wanted) ?? wanted
   }
 
   /** Creates a directory and its parents. Returns its actual name, which differs if a file or link is in the way. */
@@ -162,14 +167,6 @@ export class Destination {
     }
   }
 
-  /** Removes an input that a unit deleted, unless it differs from the one that the unit had. */
-  async remove(entry: ResultEntry, { isForced = false } = {}): Promise<void> {
-    if (!fs.lstatSync(join(this.root, entry.name), OPTIONAL)) return
-    const [name] = this.#candidates(entry.name)
-    const local = name === entry.name ? await this.inspect(name) : undefined
-    if (local && (isForced || isUnchangedInput(local, entry))) this.unlink(entry.name)
-  }
-
   /** Looks up an untrusted name. Returns undefined unless it exists and has only real directories above it. */
   statsOf(name: string): fs.Stats | undefined {
     if (!isSafeName(name)) return undefined
@@ -209,13 +206,13 @@ export class Destination {
   /** Finds the name for a result, and moves `temporary` there if it is given. */
   async #place(wanted: string, entry: FileEntry | LinkEntry, digest: string, temporary?: string): Promise<Placement> {
     const { policy } = this.#options
-    for (const name of this.#candidates(policy.divert?.(wanted) ?? wanted)) {
+    for (const name of this.#candidates(this.nameFor(wanted))) {
       const path = join(this.root, name)
-      const local = fs.lstatSync(path, OPTIONAL) && (await this.inspect(name))
+      const local = fs.lstatSync(path, OPTIONAL) && (await this.inspect(name, entry.base))
       if (local?.digest === '') continue
-      const decision = local ? policy.decide(local, entry) : 'replace'
+      const decision = local ? policy.decide(local, entry, digest) : 'take'
       if (local?.digest === digest) {
-        const isSuperseded = decision === 'replace' || decision === 'set-aside'
+        const isSuperseded = decision === 'take' || decision === 'set-aside'
         if (isSuperseded && entry.type === 'file' && local.stats.isFile()) setAttributes(path, entry)
         policy.record?.(name, digest, entry, local)
         return { name, outcome: 'unchanged' }
@@ -227,6 +224,7 @@ export class Destination {
         if (local && decision === 'set-aside') policy.setAside?.(local)
         else if (local) policy.displace?.(local, entry)
         fs.renameSync(temporary, path)
+        this.#inspected.delete(name)
         policy.record?.(name, digest, entry, local)
         if (local) await this.#removeCopy(name, digest)
       }
@@ -271,18 +269,17 @@ export class Destination {
     return join(this.root, this.#parentOf(name), partNameFor(randomUUID()))
   }
 
-  /** Describes a local entry. The digest is empty for a directory or a special file, which is never replaced. */
-  async inspect(name: string): Promise<LocalFile | undefined> {
+  /** Describes a local entry, and compares it with `base`. */
+  async inspect(name: string, base?: Base): Promise<LocalFile | undefined> {
     const path = join(this.root, name)
     const stats = fs.lstatSync(path, OPTIONAL)
     if (!stats) return undefined
-    if (!stats.isFile()) return { name, stats, digest: stats.isSymbolicLink() ? linkDigest(fs.readlinkSync(path)) : '' }
-    const fd = fs.openSync(path, 'r')
-    try {
-      return { name, stats, digest: await sha256Of(readRange(fd, 0, stats.size)) }
-    } finally {
-      fs.closeSync(fd)
-    }
+    const known = this.#inspected.get(name)
+    const isSameFile = known?.local.stats.ino === stats.ino && known.local.stats.ctimeMs === stats.ctimeMs
+    if (isSameFile && JSON.stringify(known.base) === JSON.stringify(base)) return known.local
+    const local = await inspectFile(path, name, stats, base)
+    this.#inspected.set(name, { local, base })
+    return local
   }
 }
 
@@ -316,27 +313,6 @@ function setAttributes(file: string | number, { mode, mtimeMs }: FileEntry): voi
     // Some file systems, such as FAT and many network shares, have no modes.
     if (!['EPERM', 'ENOTSUP'].includes((thrown as NodeJS.ErrnoException).code ?? '')) throw thrown
   }
-}
-
-export function linkDigest(target: string): string {
-  return `->${target}`
-}
-
-/** Returns whether a local file is still the one that the unit started with, if it was sent with the time `mtimeMs`. */
-export function isUnchangedInput(
-  { stats, digest }: LocalFile,
-  { base }: ResultEntry,
-  mtimeMs: number = stats.mtimeMs,
-): boolean {
-  if (base === undefined) return false
-  if (base.target !== undefined) return digest === linkDigest(base.target)
-  return stats.isFile() && stats.size === base.bytes && Math.abs(mtimeMs - base.mtimeMs) < MTIME_TOLERANCE_MS
-}
-
-/** Returns whether a local file has the time of a result but is shorter. A power cut soon after a download leaves that. */
-export function isTornCopy({ stats }: LocalFile, entry: ResultEntry): boolean {
-  if (entry.type !== 'file' || !stats.isFile() || stats.size >= entry.bytes) return false
-  return Math.abs(stats.mtimeMs - entry.mtimeMs) < MTIME_TOLERANCE_MS
 }
 
 /** Returns whether a link points into its tree. `..` may only come first, because it could follow another link. */

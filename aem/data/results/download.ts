@@ -2,8 +2,8 @@ import { posix } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { diskError, isSafeName } from '../disk/index.ts'
 import { TimeSlice } from '../folders/index.ts'
-import { linkDigest, staysInside, withSuffix, type Destination, type Placement } from './destination.ts'
-import type { FileEntry, LinkEntry, ResultEntry } from './entries.ts'
+import { staysInside, withSuffix, type Destination, type Placement } from './destination.ts'
+import type { FileEntry, LinkEntry } from './entries.ts'
 import { FileDecoder } from './frames.ts'
 import {
   FILES_PER_REQUEST_MAX,
@@ -13,22 +13,23 @@ import {
   type ResultSource,
   type ResultUnit,
 } from './listing.ts'
+import { linkDigest } from './local-file.ts'
 
 export interface DownloadOptions {
   /** Returns the subdirectory for a unit's files. Default: none, which merges all units into one tree. */
   readonly directoryOf?: ((unit: ResultUnit) => string) | undefined
   /** Also creates links that lead outside. They are harmless in a sandbox, whose unit could create them itself. */
   readonly keepsAllLinks?: boolean
-  /** The results whose names belong to elements in other runs of their array, so that they need a suffix. */
-  readonly variants?: ReadonlySet<ResultEntry> | undefined
+  /** Returns the part of a result's path that belongs to another unit, so that it needs this unit's suffix. */
+  readonly variantRootOf?: (listed: ListedEntry) => string | undefined
   readonly onProgress?: (doneBytes: number, totalBytes: number) => void
 }
 
 /** A result and its name in the destination. */
 interface Target<Entry extends FileEntry | LinkEntry = FileEntry | LinkEntry> extends ListedEntry<Entry> {
   readonly name: string
-  /** Whether the name has a suffix because an earlier unit wrote different contents under the plain name. */
-  readonly isVariant: boolean
+  /** The file or directory that has a suffix because another unit wrote different contents under its plain name. */
+  readonly variantOf: string | undefined
 }
 
 export interface Download {
@@ -93,7 +94,9 @@ class Downloader implements Download {
     if (entry.type === 'deleted' || entry.type === 'cache') return
     if (!isSafeName(entry.name)) throw new RoostError('MESSAGE_MALFORMED', 'it is not a valid file name')
     const name = posix.join(this.#options.directoryOf?.(unit) ?? '', entry.name)
-    if (entry.type === 'directory') this.#destination.makeDirectory(name, entry.mode)
+    const root = this.#options.variantRootOf?.(listed)
+    if (entry.type === 'directory')
+      this.#destination.makeDirectory(this.#destination.nameFor(variantName(name, root, unit)), entry.mode)
     else if (entry.type === 'file') await this.#planFile({ ...listed, entry }, name)
     else if (entry.type === 'link' && !this.#options.keepsAllLinks && !staysInside(entry))
       this.skipped.push({ ...listed, reason: `the link points outside the job's directory, to ${entry.target}` })
@@ -133,14 +136,15 @@ class Downloader implements Download {
     digest: string,
   ): Target<Entry> | undefined {
     const versions = this.#versions.get(name) ?? new Set()
-    const isTaken = this.#options.variants?.has(listed.entry) ?? false
+    const root = this.#options.variantRootOf?.(listed)
+    if (root !== undefined && root !== name)
+      return { ...listed, variantOf: root, name: variantName(name, root, listed.unit) }
     // The same contents from a repeated element do not count, because they give way to its rerun's.
-    const version = isTaken ? `variant ${digest}` : digest
+    const version = root === undefined ? digest : `variant ${digest}`
     if (versions.has(version)) return undefined
     this.#versions.set(name, versions.add(version))
-    const isVariant = isTaken || versions.size > 1
-    const suffix = `.roost-${unitLabel(listed.unit).replaceAll(' ', '-')}`
-    return { ...listed, isVariant, name: isVariant ? withSuffix(name, suffix) : name }
+    const variantOf = root ?? (versions.size > 1 ? name : undefined)
+    return { ...listed, variantOf, name: variantName(name, variantOf, listed.unit) }
   }
 
   async #fetch(batch: readonly [Target<FileEntry>, ...Target<FileEntry>[]]): Promise<void> {
@@ -177,6 +181,12 @@ class Downloader implements Download {
   #fail(listed: ListedEntry, error: RoostError): void {
     this.skipped.push({ ...listed, reason: error.message, error })
   }
+}
+
+/** Puts a unit's suffix after the `root` of a path, if there is one. */
+function variantName(name: string, root: string | undefined, unit: ResultUnit): string {
+  if (root === undefined) return name
+  return withSuffix(root, `.roost-${unitLabel(unit).replaceAll(' ', '-')}`) + name.slice(root.length)
 }
 
 const SKIPPED_HINT = 'the remaining files are still in the sandbox; have the job pack such output into one archive'

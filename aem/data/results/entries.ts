@@ -4,10 +4,12 @@ import type { UnitId } from '../../protocol/index.ts'
 /** The most files, links and directories that are listed for one unit. */
 export const ENTRIES_COUNT_MAX = 200_000
 
-/** The state of an input when the unit started. Inputs keep the submitter's sizes and modification times. */
+/** What a unit started with under a name. */
 export interface Base {
   readonly bytes: number
   readonly mtimeMs: number
+  /** See `contentIdOf`. Absent for a file that came neither with the folder nor from an earlier job, and in lists of 0.4. */
+  readonly content?: string
   /** Set if the input was a symbolic link. */
   readonly target?: string
 }
@@ -72,7 +74,9 @@ const mode = shape.integer(0, 0o777)
 const stamp = { bytes: shape.integer(), mtimeMs: shape.real }
 const named = {
   name: text,
-  base: shape.optional(shape.record({ ...stamp, target: shape.optional(text) })),
+  base: shape.optional(
+    shape.record({ ...stamp, content: shape.optional(shape.text(80)), target: shape.optional(text) }),
+  ),
   isDeclared: flag,
 }
 

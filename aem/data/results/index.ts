@@ -1,4 +1,11 @@
-export { Destination, isUnchangedInput, staysInside, type Placement, type ReplacePolicy } from './destination.ts'
+export {
+  Destination,
+  staysInside,
+  withSuffix,
+  type Decision,
+  type DestinationOptions,
+  type Placement,
+} from './destination.ts'
 export { DisplacedFiles, type DisplacedLimits } from './displaced-files.ts'
 export { download, type Download, type DownloadOptions } from './download.ts'
 export { listForDownload } from './download-listing.ts'
@@ -16,9 +23,9 @@ export { byName, EntryList, jsonPieces, sortEntries, type ResultEntries } from '
 export { readRange, sha256Of } from './file-io.ts'
 export { FilePrefix } from './file-prefix.ts'
 export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'
-export { Journal, sentIdentityOf } from './journal.ts'
-export { directoryIdentityOf } from './journal-file.ts'
-export { Merge, type FetchedJob } from './merge.ts'
+export { Journal, uploadOf } from './journal.ts'
+export { directoryIdentityOf, hasLostData, identityOf, type JournalRecord, type Upload } from './journal-file.ts'
+export { digestOf, isTornCopy, type LocalFile } from './local-file.ts'
 export {
   cachesIn,
   elementOf,

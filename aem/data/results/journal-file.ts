@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
 import type { JobId, UnitId } from '../../protocol/index.ts'
 import { parentOf } from '../folders/index.ts'
+import type { Head } from '../folders/scan/index.ts'
 
 /** How many names of journals are kept, two for each directory. The least recently used are removed first. */
 const NAMES_COUNT_MAX = 400
@@ -13,14 +14,14 @@ const UNSAVED_COUNT_MAX = 200
 
 /**
  * A fetched file or link, or a directory if the name ends with a slash. A job whose results were all fetched has a
- * record named `/JOB`, one that was fetched in part `/JOB.part`, and an upload of the directory one named `/TIME`.
+ * record named `/JOB`, one that was fetched in part `/JOB.part`, and an upload of the directory one named `/SNAPSHOT`.
  * Older records lack the optional fields, apart from `digest` and `after`.
  */
 export interface JournalRecord {
   readonly name: string
   readonly job: JobId
+  /** Orders the records. It is the time, unless that would come before a record that the writer had read. */
   readonly atMs: number
-  readonly submittedAtMs?: number
   readonly digest?: string
   /** The unit that wrote the file. */
   readonly unit?: UnitId | undefined
@@ -28,18 +29,38 @@ export interface JournalRecord {
   readonly identity?: string | undefined
   /** Set if the file holds nothing but the work of jobs. */
   readonly isGenerated?: boolean
-  /** Set if the unit that created the file was still running, and so may have removed it since. */
+  /** Set if the unit that wrote the file was still running, and so may have changed or removed it since. */
   readonly isProvisional?: boolean
+  /** Set for a provisional file that the unit did not create. */
+  readonly wasInput?: boolean
+  /** Set for a link that was not fetched, because it leads out of the folder. */
+  readonly isLeftOut?: boolean
+  /** Set if the job deleted the file. */
+  readonly isRemoved?: boolean
+  /** Set for the job's version of a conflicting file, to that file's name. */
+  readonly conflictsWith?: string
   /** Set for an old version that gave up its name. */
   readonly isSetAside?: boolean
   /** Set for a directory whose `.git` was not fetched. */
   readonly lacksRepository?: boolean
   /** The jobs that a job built on. */
   readonly after?: readonly JobId[]
-  /** When the directory was read for an upload or a job. */
+  readonly upload?: Upload
+  /** When the directory was read for a job. */
   readonly readAtMs?: number
   /** The modification time of a job's newest result. */
   readonly lastWriteMs?: number
+}
+
+/** The state of a directory when a snapshot was taken of it. */
+export interface Upload {
+  /** The `atMs` of the newest record at that moment. */
+  readonly knownUntil: number
+  readonly readAtMs: number
+  /** The directory's own; see `identityOf`. */
+  readonly identity?: string | undefined
+  /** What Git had checked out. */
+  readonly head?: Head | undefined
 }
 
 /**
@@ -139,9 +160,11 @@ export function directoryIdentityOf(path: string): string | undefined {
   return ignoringErrors(() => identityOf(fs.statSync(path)))
 }
 
-/** Returns the records of every directory that has been at a real path, whatever is there now. */
-export function recordsAt(stateDir: string | undefined, directory: string): JournalRecord[] {
-  return stateDir === undefined ? [] : readRecords(pathFor(stateDir, directory))
+/** Returns the latest record with a name, from whichever directory has been at a real path. It parses no others. */
+export function recordAt(stateDir: string | undefined, directory: string, name: string): JournalRecord | undefined {
+  const start = JSON.stringify({ name }).slice(0, -1)
+  const line = readLines(stateDir && pathFor(stateDir, directory)).findLast((one) => one.startsWith(start))
+  return line === undefined ? undefined : parseRecord(line)
 }
 
 function pathFor(stateDir: string, key: string): string {
@@ -153,11 +176,16 @@ function inodeOf(path: string | undefined): number | undefined {
 }
 
 function readRecords(file: string | undefined): JournalRecord[] {
-  const lines = file === undefined ? [] : (ignoringErrors(() => fs.readFileSync(file, 'utf8').split('\n')) ?? [])
-  return lines.flatMap((line) => {
-    const record = ignoringErrors(() => JSON.parse(line) as JournalRecord | null)
-    return typeof record?.name === 'string' && typeof record.job === 'string' ? record : []
-  })
+  return readLines(file).flatMap((line) => parseRecord(line) ?? [])
+}
+
+function readLines(file: string | undefined): string[] {
+  return file === undefined ? [] : (ignoringErrors(() => fs.readFileSync(file, 'utf8').split('\n')) ?? [])
+}
+
+function parseRecord(line: string): JournalRecord | undefined {
+  const record = ignoringErrors(() => JSON.parse(line) as JournalRecord | null)
+  return typeof record?.name === 'string' && typeof record.job === 'string' ? record : undefined
 }
 
 /** Each record starts with a newline, so that a torn write cannot damage the next one. */

@@ -1,6 +1,6 @@
 import { existsSync, realpathSync, type Stats } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { submittedIdOf, type JobId } from '../../protocol/index.ts'
+import type { JobId } from '../../protocol/index.ts'
 import { isWithin, mainFileOf } from '../disk/index.ts'
 import type { EarlierResults } from '../folders/scan/index.ts'
 import {
@@ -8,14 +8,13 @@ import {
   identityOf,
   ignoringErrors,
   JournalFile,
-  recordsAt,
+  recordAt,
   type JournalRecord,
+  type Upload,
 } from './journal-file.ts'
 
 /** For how many of the latest jobs an edit during the run is noticed. Each costs a comparison for every file sent. */
 const RECENT_JOBS_COUNT = 100
-/** How far apart the end of an upload and the submission of its job may be, on the clocks of two machines. */
-const SUBMISSION_MS_MAX = 60_000
 
 /** A journal file, and its directory with a trailing slash. */
 interface Source {
@@ -35,6 +34,8 @@ export class Journal implements EarlierResults {
   readonly #recentJobs: JournalRecord[] = []
   /** The absolute paths of the Git clones that were fetched without their repositories. */
   readonly #clones: string[] = []
+  /** The newest `atMs` that has been read. */
+  #latestMs = 0
 
   constructor(stateDir: string | undefined, directory: string) {
     this.#stateDir = stateDir
@@ -61,14 +62,15 @@ export class Journal implements EarlierResults {
     return this.jobRecordOf(job) !== undefined
   }
 
-  /** Returns the jobs and whole arrays of which anything was fetched into this directory. */
-  submittedJobs(): Set<JobId> {
-    return new Set([...this.#own.records.values()].map(({ job }) => submittedIdOf(job)))
-  }
-
   /** Returns whether a file or link is still the result that was last fetched under its name. */
   isUntouched(name: string, stats: Stats): boolean {
     return this.recordOf(name)?.identity === identityOf(stats)
+  }
+
+  /** Whether any of the journals that have been read has a record from a running job. */
+  get hasProvisionalRecords(): boolean {
+    const files = new Set([...this.#sources.values()].flat().map(({ file }) => file))
+    return [...files].some(({ records }) => [...records.values()].some(({ isProvisional }) => isProvisional))
   }
 
   provisionalRecords(): JournalRecord[] {
@@ -80,6 +82,17 @@ export class Journal implements EarlierResults {
     return [...this.#own.records.values()].filter(({ digest, isSetAside }) => digest !== undefined && !isSetAside)
   }
 
+  /** Returns the latest record of every path that a job has written or deleted, among those that have been looked up. */
+  pathRecords(): JournalRecord[] {
+    const prefix = join(this.directory, '/')
+    const names = new Set<string>()
+    for (const { file, prefix: above } of new Set([...this.#sources.values()].flat()))
+      for (const name of file.records.keys())
+        if (!name.startsWith('/') && (above + name).startsWith(prefix)) names.add((above + name).slice(prefix.length))
+    names.delete('')
+    return [...names].map((name) => ({ ...this.recordOf(name)!, name })).filter(({ isSetAside }) => !isSetAside)
+  }
+
   includes(name: string, stats: Stats): boolean {
     const path = join(this.directory, name)
     if (stats.isDirectory()) {
@@ -88,7 +101,7 @@ export class Journal implements EarlierResults {
       return isKnown && !this.#isIncomplete(path)
     }
     const record = this.recordOf(name) ?? this.recordOf(mainFileOf(name))
-    return Boolean(record) || this.recognises(name, stats)
+    return (record !== undefined && !record.isRemoved && !record.isLeftOut) || this.recognises(name, stats)
   }
 
   isSetAside(name: string): boolean {
@@ -113,19 +126,20 @@ export class Journal implements EarlierResults {
     if (lastWriteMs > knownMs) this.add({ name, job, readAtMs, lastWriteMs })
   }
 
-  /** Notes the end of an upload, for a job that has no id yet. */
-  recordUpload(readAtMs: number): void {
-    this.add({ name: `/${readAtMs}`, job: '', readAtMs, identity: directoryIdentityOf(this.directory) })
+  /** Notes that a snapshot was taken from the files that have been looked up. */
+  recordUpload(snapshot: string, { readAtMs, head }: Pick<Upload, 'readAtMs' | 'head'>): void {
+    const upload = { knownUntil: this.#latestMs, readAtMs, identity: directoryIdentityOf(this.directory), head }
+    this.add({ name: `/${snapshot}`, job: '', upload })
     this.save()
   }
 
-  /** Returns when the directory was read for a job. */
-  readTimeOf(submittedAtMs: number): number {
-    return uploadFor([...this.#own.records.values()], submittedAtMs)?.readAtMs ?? submittedAtMs
+  /** Returns the upload of a snapshot from this directory, under whatever name it had then. */
+  uploadOf(snapshot: string): Upload | undefined {
+    return this.#own.records.get(`/${snapshot}`)?.upload
   }
 
   add(record: Omit<JournalRecord, 'atMs'>): void {
-    this.#own.add({ ...record, atMs: Date.now() })
+    this.#own.add({ ...record, atMs: Math.max(Date.now(), this.#latestMs + 1) })
   }
 
   save(): void {
@@ -156,6 +170,7 @@ export class Journal implements EarlierResults {
     const above = directory === '/' ? [] : this.#sourcesIn(dirname(directory))
     const file = directory === this.directory ? this.#own : new JournalFile(this.#stateDir, directory)
     const records = [...file.records.values()]
+    for (const { atMs } of records) this.#latestMs = Math.max(this.#latestMs, atMs)
     this.#recentJobs.push(...records.filter(({ lastWriteMs }) => lastWriteMs).slice(-RECENT_JOBS_COUNT))
     for (const { name, lacksRepository } of records) if (lacksRepository) this.#clones.push(resolve(directory, name))
     const isUsed = file === this.#own || records.length > 0
@@ -165,21 +180,9 @@ export class Journal implements EarlierResults {
   }
 }
 
-/** Returns the identity of the directory that was at a path when a job was sent from there, if that is known. */
-export function sentIdentityOf(
-  stateDir: string | undefined,
-  directory: string,
-  submittedAtMs: number,
-): string | undefined {
-  return uploadFor(recordsAt(stateDir, realPathOf(directory)), submittedAtMs)?.identity
-}
-
-/** Returns the upload that ended closest to a job's submission. */
-function uploadFor(records: readonly JournalRecord[], submittedAtMs: number): JournalRecord | undefined {
-  const distanceOf = ({ atMs }: JournalRecord): number => Math.abs(atMs - submittedAtMs)
-  return records
-    .filter((record) => record.job === '' && distanceOf(record) < SUBMISSION_MS_MAX)
-    .sort((one, other) => distanceOf(one) - distanceOf(other))[0]
+/** Returns the upload of a snapshot from a path, whichever directory is there now. */
+export function uploadOf(stateDir: string | undefined, directory: string, snapshot: string): Upload | undefined {
+  return recordAt(stateDir, realPathOf(directory), `/${snapshot}`)?.upload
 }
 
 function realPathOf(directory: string): string {

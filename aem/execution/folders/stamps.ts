@@ -1,5 +1,5 @@
 import type { Stats } from 'node:fs'
-import type { Entry } from '../../data/folders/index.ts'
+import { contentIdOf, type Entry } from '../../data/folders/index.ts'
 import type { Stamp } from '../results/index.ts'
 
 /** The last three reveal a change within the same clock tick as the checkout. */
@@ -54,7 +54,8 @@ export class Stamps {
   forBaseline(at: number, entry: Entry): Stamp | undefined {
     if (this.#field(at, MODE) === 0) return undefined
     const stamp = [this.#field(at, SIZE), this.#field(at, TIME), this.#field(at, MODE), this.#field(at, INODE)] as const
-    return entry.type === 'link' ? [...stamp, entry.target] : stamp
+    if (entry.type === 'directory') return stamp
+    return [...stamp, entry.type === 'link' ? entry.target : contentIdOf(entry)]
   }
 
   #field(at: number, field: number): number {

@@ -114,7 +114,7 @@ export class Survey implements ScanObserver {
         return at === undefined ? undefined : this.#stamps.forBaseline(at, entries[at]!)
       },
       // `see` has noted the name.
-      delete() {},
+      markSeen() {},
       [Symbol.iterator]: () => this.#unseen(),
     }
   }

@@ -22,6 +22,7 @@ import {
   touchTestOf,
   type RewriteCheck,
   storeBaseline,
+  type ContentLookup,
   type Found,
   type Sandbox,
 } from '../results/index.ts'
@@ -132,10 +133,15 @@ export class UnitFolders {
   /** Records the baseline of a unit whose inputs are in place. If they are only its folder, that needs no scan. */
   async recordBaseline(unit: Unit): Promise<void> {
     const [tracked, directory] = [this.#copies.get(unit), unit.directory!]
-    if (tracked?.amendmentsCount === undefined) return recordBaseline(directory)
+    if (tracked?.amendmentsCount === undefined) return recordBaseline(directory, this.contentsOf(unit))
     if (!dropsArchive(unit.order)) return
     const count = await amendBaseline(directory, tracked.copy.forget(ENVIRONMENT_ARCHIVE))
     this.#copies.set(unit, { ...tracked, amendmentsCount: tracked.amendmentsCount + count })
+  }
+
+  /** Returns the lookup for the files of a unit's folder. It follows a runner from element to element. */
+  contentsOf(unit: Unit): ContentLookup {
+    return (name) => this.#copies.get(unit)?.copy.contentOf(name)
   }
 
   /** Returns whether all that is in the sandbox of a unit that is about to start already belongs to the unit's user. */

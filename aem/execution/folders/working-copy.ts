@@ -23,6 +23,7 @@ import { rm } from 'node:fs/promises'
 import { RoostError } from '../../../overlay/index.ts'
 import {
   chunksOf,
+  contentIdOf,
   diskPath,
   parentOf,
   positionsIn,
@@ -111,6 +112,11 @@ export class WorkingCopy {
   *baseline(): Generator<Amendment, void, void> {
     for (let at = 0; at < this.manifest.entries.length; at++)
       for (const [name, stamp] of this.#amendment(at, true)) yield [name, stamp]
+  }
+
+  contentOf(name: string): string | undefined {
+    const entry = this.#entryAt(name)
+    return entry?.type === 'file' ? contentIdOf(entry) : undefined
   }
 
   /** Notes that the daemon has removed a file, and returns what that changes in the baseline. */

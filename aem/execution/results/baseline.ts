@@ -8,8 +8,8 @@ import type { UnitDirectory } from '../unit-directory.ts'
 import { walk, WHOLE, type Found } from './sandbox-walk.ts'
 
 /**
- * A baseline has the sizes, times, modes and inodes in a sandbox before its unit started. It is a file in the unit's
- * directory. Amendments are lines in a second file, so that a few changes do not cost a whole baseline.
+ * A baseline records what a unit started with: each file's contents, and the attributes that show whether it has changed.
+ * It is a file in the unit's directory. Amendments are lines in a second file, so that a few changes do not cost a whole baseline.
  */
 
 /** The name and size limit of the baseline inside a checkpoint. */
@@ -17,6 +17,8 @@ const CARRIED_NAME = '.roost-baseline'
 const CARRIED_BYTES_MAX = 128 * 1024 ** 2
 
 const [BASELINE, AMENDMENTS] = ['baseline', 'baseline-amendments']
+/** Has a line with the name and SHA-256 of each file that came from an earlier job. */
+const INHERITED = 'baseline-inherited'
 /** The shim creates this just before it runs the command. */
 const CLAIM = 'claim'
 /** How much of a baseline is encoded before it is written. */
@@ -25,8 +27,11 @@ const PIECE_CHARS = 64 * 1024
 /** The resolution of file times on Linux, at worst. */
 export const CLOCK_TICK_MS = 10
 
-export type Stamp = readonly [bytes: number, mtimeMs: number, mode: number, inode: number, target?: string]
-const TIME_AT = 1
+/** `content` is a link's target, or a file's `contentIdOf` if that is known. */
+export type Stamp = readonly [bytes: number, mtimeMs: number, mode: number, inode: number, content?: string]
+/** Returns the `contentIdOf` an input file, if it is known. */
+export type ContentLookup = (name: string) => string | undefined
+const [TIME_AT, MODE_AT] = [1, 2] as const
 /** The position of the inode in a stamp. It is 0 if the file has moved to another node. */
 export const INODE_AT = 3
 export type Sandbox = Pick<UnitDirectory, 'path' | 'work'>
@@ -35,12 +40,21 @@ export type Sandbox = Pick<UnitDirectory, 'path' | 'work'>
 export type Amendment = readonly [name: string, stamp: Stamp, isPresent?: boolean]
 
 /** Records the state of a sandbox whose inputs are in place. */
-export function recordBaseline(sandbox: Sandbox): Promise<void> {
-  return storeBaseline(sandbox, stampsIn(sandbox.work))
+export function recordBaseline(sandbox: Sandbox, contentOf: ContentLookup = () => undefined): Promise<void> {
+  return storeBaseline(sandbox, stampsIn(sandbox.work, contentOf))
 }
 
-function* stampsIn(work: string): Generator<Amendment, void, void> {
-  for (const found of walk(work, WHOLE)) if (!('problem' in found)) yield [found.name, stampOf(found)]
+function* stampsIn(work: string, contentOf: ContentLookup): Generator<Amendment, void, void> {
+  for (const found of walk(work, WHOLE)) if (!('problem' in found)) yield [found.name, stampOf(found, contentOf)]
+}
+
+/** Records the contents of files that earlier jobs' results have put into a sandbox. Later ones take precedence. */
+export function recordInherited({ path }: Sandbox, files: readonly (readonly [name: string, sha256: string])[]): void {
+  writePiece(join(path, INHERITED), files.map((file) => `${JSON.stringify(file)}\n`).join(''), 'a')
+}
+
+export async function loadInherited(path: string): Promise<Map<string, string>> {
+  return new Map((await readLines(join(path, INHERITED))).map((line) => JSON.parse(line) as [string, string]))
 }
 
 /** Replaces a sandbox's baseline with these stamps. */
@@ -95,11 +109,14 @@ function writePiece(file: string, piece: string, flag: 'w' | 'a'): void {
 
 export async function loadBaseline(path: string): Promise<Map<string, Stamp>> {
   const stamps = new Map(await loadJson<[string, Stamp][]>(join(path, BASELINE)))
-  const lines = (await readIfPresent(join(path, AMENDMENTS)))?.split('\n').slice(0, -1) ?? []
-  for (const line of lines) {
+  for (const line of await readLines(join(path, AMENDMENTS))) {
     const [name, stamp, isPresent = stamps.has(name)] = JSON.parse(line) as Amendment
     if (isPresent) stamps.set(name, stamp)
     else stamps.delete(name)
+  }
+  for (const [name, sha256] of await loadInherited(path)) {
+    const stamp = stamps.get(name)
+    if (stamp && isFile(stamp)) stamps.set(name, [stamp[0], stamp[1], stamp[2], stamp[3], sha256])
   }
   return stamps
 }
@@ -136,7 +153,9 @@ export function mayBeRewritten({ stats }: Found): boolean {
 
 /** Frees the space that the baseline of a sealed unit takes. */
 export function discardBaseline(sandbox: Sandbox): void {
-  if (existsSync(join(sandbox.path, 'results'))) removeBaseline(sandbox)
+  if (!existsSync(join(sandbox.path, 'results'))) return
+  removeBaseline(sandbox)
+  rmSync(join(sandbox.path, INHERITED), { force: true })
 }
 
 /** Puts the baseline into the sandbox while `pack` runs, so that a checkpoint still tells inputs from results. */
@@ -166,7 +185,7 @@ async function spoilRewritten(sandbox: Sandbox, stamps: Map<string, Stamp>): Pro
   for (const found of walk(sandbox.work, WHOLE)) {
     const stamp = stamps.get(found.name)
     if (stamp && isFile(stamp) && !('problem' in found) && isTouched(found) && mayBeRewritten(found))
-      stamps.set(found.name, [stamp[0], stamp[TIME_AT], 0, 0])
+      stamps.set(found.name, stamp.with(MODE_AT, 0).with(INODE_AT, 0) as unknown as Stamp)
     if (slice.isOver) await slice.next()
   }
 }
@@ -184,8 +203,14 @@ export async function restoreBaseline({ path, work }: Sandbox): Promise<void> {
   )
 }
 
-export function stampOf({ stats: { size, mtimeMs, mode, ino }, target }: Found): Stamp {
-  return target === undefined ? [size, mtimeMs, mode, ino] : [size, mtimeMs, mode, ino, target]
+export function stampOf({ name, stats, target }: Found, contentOf?: ContentLookup): Stamp {
+  const { size, mtimeMs, mode, ino } = stats
+  const content = stats.isFile() ? contentOf?.(name) : target
+  return content === undefined ? [size, mtimeMs, mode, ino] : [size, mtimeMs, mode, ino, content]
+}
+
+export function isLink([, , mode]: Stamp): boolean {
+  return (mode & 0o170000) === 0o120000
 }
 
 export function isDirectory([, , mode]: Stamp): boolean {
@@ -203,6 +228,10 @@ export function storeJson(file: string, value: unknown): void {
 export async function loadJson<Value>(file: string): Promise<Value | undefined> {
   const text = await readIfPresent(file)
   return text === undefined ? undefined : (JSON.parse(text) as Value)
+}
+
+async function readLines(file: string): Promise<string[]> {
+  return (await readIfPresent(file))?.split('\n').slice(0, -1) ?? []
 }
 
 async function readIfPresent(file: string): Promise<string | undefined> {

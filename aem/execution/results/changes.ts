@@ -1,7 +1,7 @@
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, lstatSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { NAME_CHARS_MAX } from '../../data/disk/index.ts'
-import { TimeSlice } from '../../data/folders/index.ts'
+import { DATABASE_SUFFIXES, mainFileOf, NAME_CHARS_MAX } from '../../data/disk/index.ts'
+import { diskPath, TimeSlice } from '../../data/folders/index.ts'
 import {
   ENTRIES_COUNT_MAX,
   EntryList,
@@ -13,6 +13,7 @@ import {
   hasBaseline,
   INODE_AT,
   isDirectory,
+  isLink,
   loadBaseline,
   loadJson,
   mayBeRewritten,
@@ -32,10 +33,23 @@ import { walk, WHOLE, type Found, type Scope, type Visit } from './sandbox-walk.
  * An empty sandbox needs neither.
  */
 
-/** The part of a `Map` that a comparison uses. It deletes each name that it finds, and then lists the rest. */
+/** What a comparison needs of a baseline. It marks each name that it finds, and then iterates over the rest. */
 export interface Baseline extends Iterable<[string, Stamp]> {
   get(name: string): Stamp | undefined
-  delete(name: string): unknown
+  markSeen(name: string): void
+}
+
+function baselineOf(unseen: Map<string, Stamp>): Baseline {
+  const seen = new Map<string, Stamp>()
+  return {
+    get: (name) => unseen.get(name) ?? seen.get(name),
+    markSeen(name) {
+      const stamp = unseen.get(name)
+      if (stamp) seen.set(name, stamp)
+      unseen.delete(name)
+    },
+    [Symbol.iterator]: () => unseen.entries(),
+  }
 }
 
 /** Shares the scan for results. */
@@ -103,7 +117,7 @@ export async function differenceOf(
   }
   const known = await sealed()
   if (known) return known
-  const unseen = baseline ?? (await loadBaseline(path))
+  const unseen = baseline ?? baselineOf(await loadBaseline(path))
   const isTouched = touchTestOf({ path, work })
   const entries = await compare(work, WHOLE, unseen, {
     observer,
@@ -120,7 +134,7 @@ export async function contentsOf(
   start: string,
   prunes: Scope['prunes'] = () => false,
 ): Promise<ResultEntry[]> {
-  return [...(await compare(root, { start, prunes }, new Map()))]
+  return [...(await compare(root, { start, prunes }, baselineOf(new Map())))]
 }
 
 /** Shows an observer everything below a directory of `root`, including the contents of caches. */
@@ -140,6 +154,7 @@ async function compare(
   { observer, isRewritten }: Omit<ScanOptions, 'baseline'> = {},
 ): Promise<ResultEntries> {
   const entries = new EntryList()
+  const databases = new Set<string>()
   const slice = new TimeSlice()
   for (const found of walk(work, scope)) {
     const { name } = found
@@ -150,34 +165,58 @@ async function compare(
     if (entry) entries.push(withValidName(entry))
     else if (!('problem' in found)) {
       const check = isRewritten?.(found)
-      if (check && (await check)) entries.push(withValidName(rewriteOf(found)))
+      if (check && (await check)) entries.push(withValidName(rewriteOf(found, baseline.get(name)!)))
     }
-    baseline.delete(name)
+    if (mainFileOf(name) !== name) databases.add(mainFileOf(name))
+    baseline.markSeen(name)
     if (slice.isOver) await slice.next()
   }
   observer?.end()
   for (const [name, stamp] of baseline)
     if (!isDirectory(stamp) && entries.length < ENTRIES_COUNT_MAX) entries.push(deletionOf(name, stamp))
-  return entries
+  return entries.pushAll(unchangedPartsOf(databases, entries, work, (name) => baseline.get(name)))
+}
+
+/**
+ * Lists the files of changed databases that are as they were. A database merges as a whole, which takes the base of each part.
+ * `databases` are the main files that have a journal or a log.
+ */
+export function unchangedPartsOf(
+  databases: ReadonlySet<string>,
+  changes: Iterable<ResultEntry>,
+  work: string,
+  stampAt: (name: string) => Stamp | undefined,
+): ResultEntry[] {
+  const changed = new Set<string>()
+  for (const { name } of databases.size > 0 ? changes : []) if (databases.has(mainFileOf(name))) changed.add(name)
+  const parts = [...new Set([...changed].map(mainFileOf))].flatMap((main) =>
+    ['', ...DATABASE_SUFFIXES].map((suffix) => main + suffix),
+  )
+  return parts.flatMap((name) => {
+    const before = changed.has(name) ? undefined : stampAt(name)
+    const stats = before && lstatSync(diskPath(join(work, name)), { throwIfNoEntry: false })
+    return before && stats?.isFile() ? withValidName(rewriteOf({ name, stats }, before)) : []
+  })
 }
 
 export function deletionOf(name: string, before: Stamp): ResultEntry {
   return { type: 'deleted', name, base: baseOf(before) }
 }
 
-/** Returns the change of a file that has other contents, but the size, time and mode that it started with. */
-export function rewriteOf({ name, stats: { size: bytes, mode, mtimeMs } }: Found): ResultEntry {
-  return { type: 'file', name, bytes, mode: mode & 0o777, mtimeMs, base: { bytes, mtimeMs } }
+/** Returns the entry of a file that has the size, time and mode that it started with. */
+export function rewriteOf({ name, stats }: Pick<Found, 'name' | 'stats'>, before: Stamp): ResultEntry {
+  const { size: bytes, mode, mtimeMs } = stats
+  return { type: 'file', name, bytes, mode: mode & 0o777, mtimeMs, base: baseOf(before) }
 }
 
 export function changeOf(work: string, found: Found, before: Stamp | undefined): ResultEntry | undefined {
   const { name, stats, target, isPruned } = found
   const mode = stats.mode & 0o777
+  const base = before && !isDirectory(before) && { base: baseOf(before) }
   if (isPruned && stats.isDirectory()) return { type: 'cache', name }
-  if (stats.isDirectory()) return before && isDirectory(before) ? undefined : { type: 'directory', name, mode }
+  if (stats.isDirectory()) return before && isDirectory(before) ? undefined : { type: 'directory', name, mode, ...base }
   if (before && stampOf(found).every((value, at) => value === before[at] || (at === INODE_AT && before[at] === 0)))
     return undefined
-  const base = before && !isDirectory(before) && { base: baseOf(before) }
   if (stats.isFile()) return { type: 'file', name, bytes: stats.size, mode, mtimeMs: stats.mtimeMs, ...base }
   if (target === undefined) return { type: 'skipped', name, reason: 'it is not a regular file', isError: false }
   // `ln -s "$PWD/a" b` must still work once the files have left the sandbox.
@@ -200,6 +239,8 @@ function skipped(name: string, reason: string): ResultEntry {
   return { type: 'skipped', name, reason, isError: true }
 }
 
-function baseOf([bytes, mtimeMs, , , target]: Stamp): Base {
-  return { bytes, mtimeMs, ...(target !== undefined && { target }) }
+function baseOf(stamp: Stamp): Base {
+  const [bytes, mtimeMs, , , content] = stamp
+  if (content === undefined) return { bytes, mtimeMs }
+  return isLink(stamp) ? { bytes, mtimeMs, target: content } : { bytes, mtimeMs, content }
 }

@@ -43,7 +43,7 @@ function* pathsOf(order: UnitOrder, directory: UnitDirectory, entries: ResultEnt
   const { path, work, tmp, sandboxParents } = directory
   yield* [dirname(path), path]
   // The sandbox of a unit that exits for a checkpoint is archived afterwards, with its baseline.
-  for (const name of order.checkpoint ? [...RECORDS, 'baseline', 'baseline-amendments'] : RECORDS)
+  for (const name of order.checkpoint ? [...RECORDS, 'baseline', 'baseline-amendments', 'baseline-inherited'] : RECORDS)
     if (lstatSync(join(path, name), { throwIfNoEntry: false })?.size) yield join(path, name)
   if (entries.length === 0) return
   yield* [...sandboxParents, work]

@@ -1,7 +1,9 @@
 export {
   discardBaseline,
   hasBaseline,
+  loadInherited,
   recordBaseline,
+  recordInherited,
   touchTestOf,
   moveBaseline,
   removeBaseline,
@@ -12,6 +14,7 @@ export {
   amendBaseline,
   stampOf,
   type Amendment,
+  type ContentLookup,
   type Stamp,
   type Sandbox,
 } from './baseline.ts'
@@ -24,6 +27,7 @@ export {
   changesIn,
   deletionOf,
   rewriteOf,
+  unchangedPartsOf,
   visitAll,
   storeResults,
   withValidName,

@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, ftruncateSync, openSync } from 'node:fs'
 import type { InputRestorer, UnitFolders } from '../folders/index.ts'
-import { amendBaseline, recordBaseline, scratchAmong, scratchPathOf } from '../results/index.ts'
+import { amendBaseline, loadInherited, recordBaseline, scratchAmong, scratchPathOf } from '../results/index.ts'
 import { listOutputs } from '../staging/index.ts'
 import { isNotable, warnOfFilesBeside } from '../stray-files.ts'
 import type { Unit } from '../unit.ts'
@@ -36,8 +36,10 @@ export class ReusedSandbox {
 
   /** Records the state to return to. Call it once the isolator has made its mount points. */
   static async scan(unit: Unit, folders: UnitFolders): Promise<ReusedSandbox> {
-    const { work, tmp } = unit.directory!
-    return new ReusedSandbox(unit, folders, await ReusedTree.scan(work), await ReusedTree.scan(tmp))
+    const { path, work, tmp } = unit.directory!
+    const [inherited, inFolder] = [await loadInherited(path), folders.contentsOf(unit)]
+    const contentOf = (name: string): string | undefined => inherited.get(name) ?? inFolder(name)
+    return new ReusedSandbox(unit, folders, await ReusedTree.scan(work, contentOf), await ReusedTree.scan(tmp))
   }
 
   /**
@@ -76,7 +78,7 @@ export class ReusedSandbox {
     this.#restorer?.[Symbol.dispose]()
     this.#restorer = undefined
     await this.#folders.replaceOwnInputs(this.#unit, next, this.work)
-    await recordBaseline(this.#unit.directory!)
+    await recordBaseline(this.#unit.directory!, this.#folders.contentsOf(this.#unit))
   }
 
   close(): void {

@@ -1,5 +1,6 @@
 import { closeSync, constants, lstatSync, openSync, rmdirSync, unlinkSync, type Stats } from 'node:fs'
 import { basename } from 'node:path'
+import { mainFileOf } from '../../data/disk/index.ts'
 import { diskPath, listNames, parentOf, readTarget, TimeSlice } from '../../data/folders/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
 import {
@@ -9,6 +10,8 @@ import {
   openDirectoryWithin,
   rewriteOf,
   stampOf,
+  unchangedPartsOf,
+  type ContentLookup,
   withValidName,
   type Found,
   type Stamp,
@@ -41,13 +44,15 @@ export interface TreeChanges {
 export class ReusedTree {
   readonly #root: string
   readonly #inputs = new Map<string, Input>()
+  readonly #contentOf: ContentLookup | undefined
 
-  private constructor(root: string) {
+  private constructor(root: string, contentOf: ContentLookup | undefined) {
     this.#root = root
+    this.#contentOf = contentOf
   }
 
-  static async scan(root: string): Promise<ReusedTree> {
-    const [tree, slice, directories] = [new ReusedTree(root), new TimeSlice(), ['']]
+  static async scan(root: string, contentOf?: ContentLookup): Promise<ReusedTree> {
+    const [tree, slice, directories] = [new ReusedTree(root, contentOf), new TimeSlice(), ['']]
     tree.#note(inspect(root, '')!)
     for (const directory of directories) {
       using opened = openDirectoryWithin(root, directory)
@@ -94,12 +99,17 @@ export class ReusedTree {
     bytesMax: number,
     rewritten?: ReadonlySet<string>,
   ): { entries: ResultEntry[]; contents: Uint8Array[] } {
+    const stampAt = (name: string): Stamp | undefined => this.#stampAt(name)
     const entries = found.flatMap((one) =>
-      rewritten?.has(one.name) ? rewriteOf(one) : (changeOf(this.#root, one, this.#inputs.get(one.name)?.stamp) ?? []),
+      rewritten?.has(one.name)
+        ? rewriteOf(one, stampAt(one.name)!)
+        : (changeOf(this.#root, one, stampAt(one.name)) ?? []),
     )
     if (entries.some((entry) => withValidName(entry) !== entry)) throw new Error('a result has an invalid name')
     for (const name of inputs)
-      if (!found.some((one) => one.name === name)) entries.push(deletionOf(name, this.#inputs.get(name)!.stamp))
+      if (!found.some((one) => one.name === name)) entries.push(deletionOf(name, stampAt(name)!))
+    const databases = new Set(entries.map(({ name }) => mainFileOf(name)))
+    entries.push(...unchangedPartsOf(databases, entries, this.#root, stampAt))
     const files = entries.filter((entry) => entry.type === 'file')
     if (files.reduce((sum, { bytes }) => sum + bytes, 0) > bytesMax) throw new Error('the results are too large')
     return { entries, contents: files.map(({ name, bytes }) => this.readFile(name, bytes)) }
@@ -126,7 +136,14 @@ export class ReusedTree {
     using parent = openDirectoryWithin(this.#root, parentOf(name))
     const path = `${parent.path}/${basename(name)}`
     await write(path)
-    return this.#note(inspect(path, name)!)
+    this.#note(inspect(path, name)!)
+    return this.#stampAt(name)!
+  }
+
+  /** Returns an input's stamp, with its contents if they are known. */
+  #stampAt(name: string): Stamp | undefined {
+    const [stamp, content] = [this.#inputs.get(name)?.stamp, this.#contentOf?.(name)]
+    return stamp?.length === 4 && content !== undefined ? [stamp[0], stamp[1], stamp[2], stamp[3], content] : stamp
   }
 
   #listTouched(): string[] {
@@ -143,10 +160,9 @@ export class ReusedTree {
     return names
   }
 
-  #note(found: Found): Stamp {
+  #note(found: Found): void {
     const [stamp, isDirectory] = [stampOf(found), found.stats.isDirectory()]
     this.#inputs.set(found.name, { stamp, isDirectory, ctimeMs: isDirectory ? undefined : found.stats.ctimeMs })
-    return stamp
   }
 
   #inspect(name: string): Found | undefined {

@@ -1,14 +1,13 @@
-import { lutimesSync, type Stats } from 'node:fs'
+import { lutimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { visitAll } from '../../execution/index.ts'
 import { diskPath, TimeSlice } from '../../data/folders/index.ts'
-import { hasBuildFile, type Destination, type PagedListing, type ResultEntry } from '../../data/results/index.ts'
+import { hasBuildFile, type Destination, type PagedListing } from '../../data/results/index.ts'
 
 /** Covers the precision that a modification time loses when it is set. */
 const MTIME_TOLERANCE_MS = 0.01
 
 interface Edit {
-  readonly bytes: number
   readonly mtimeMs: number
   /** The time just after the results of the last job that ran during the edit. */
   laterMs?: number
@@ -17,7 +16,7 @@ interface Edit {
 /**
  * Finds the files of a folder that were edited while an earlier job ran, and dates them after that job's results, so that
  * make rebuilds those. It chooses the times that the owner's machine does once it has the results (`Journal.laterTimesOf`
- * and `touchEdits`), which then recognises the files as the ones that it sent.
+ * and `touchEdits`). The times are only an output: no merge depends on them.
  */
 export class FolderEdits {
   readonly #sandbox: string
@@ -32,7 +31,7 @@ export class FolderEdits {
     await visitAll(this.#sandbox, '', {
       see: (visit) => {
         if ('problem' in visit || !visit.stats.isFile() || visit.stats.mtimeMs <= sinceMs) return
-        this.#edits.set(visit.name, { bytes: visit.stats.size, mtimeMs: visit.stats.mtimeMs })
+        this.#edits.set(visit.name, { mtimeMs: visit.stats.mtimeMs })
       },
     })
   }
@@ -53,18 +52,6 @@ export class FolderEdits {
     for (const edit of this.#edits.values())
       if (submittedAtMs < edit.mtimeMs && edit.mtimeMs <= lastWriteMs)
         edit.laterMs = Math.max(edit.laterMs ?? 0, Math.ceil(lastWriteMs) + 1)
-  }
-
-  /** Returns whether a file is an edit that a result was not made from. */
-  isUnseenBy(entry: ResultEntry, { mtimeMs }: Stats): boolean {
-    return this.#edits.get(entry.name)?.mtimeMs === mtimeMs && !this.wasSentLater(entry)
-  }
-
-  /** Returns whether a job started from an edited file, which had a later time in its sandbox too. */
-  wasSentLater({ name, base }: ResultEntry): boolean {
-    const edit = this.#edits.get(name)
-    if (edit?.laterMs === undefined || base?.bytes !== edit.bytes) return false
-    return base.mtimeMs >= edit.laterMs - MTIME_TOLERANCE_MS
   }
 
   /** Gives the edited files their later times. In a project with a build file, they keep their order. */

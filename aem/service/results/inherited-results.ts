@@ -1,38 +1,30 @@
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { asRoostError, RoostError, withRetries } from '../../../overlay/index.ts'
 import { earlierJobFor, OVERLAY_ROOT, submittedIdOf, type JobId, type UnitOrder } from '../../protocol/index.ts'
-import { TimeSlice } from '../../data/folders/index.ts'
+import { PROVENANCE_NAME } from '../../data/folders/index.ts'
+import { Merge } from '../../data/merge/index.ts'
 import {
   cachesIn,
   Destination,
-  download,
-  isUnchangedInput,
   PagedListing,
   type ListedEntry,
-  type ReplacePolicy,
-  type ResultEntry,
   type ResultSource,
   type ResultUnit,
 } from '../../data/results/index.ts'
+import { recordInherited, type Sandbox } from '../../execution/index.ts'
 import { encodeStatement } from '../http/index.ts'
 import { FolderEdits } from './folder-edits.ts'
 import type { ResultCall } from './held-results.ts'
-import { ParallelWrites, type ParallelWrite } from './parallel-writes.ts'
-import { areDifferent, findOtherElementsFiles, withoutReplacedUnits } from './partial-reruns.ts'
+import { InheritedTree, jobOf } from './inherited-tree.ts'
+import { withoutReplacedUnits } from './partial-reruns.ts'
 import type { JobOutline, ResultPlans } from './result-plans.ts'
 import type { ResultRouter } from './result-router.ts'
 
 /** A second try finds the backup of a node that went down during the first. */
 const TRIES_COUNT_MAX = 3
 const RETRY_MS = 2_000
-
-/** The last writer wins, as on a shared file system: a result does not undo what the user edited afterwards. */
-const LAST_WRITER_WINS: ReplacePolicy = {
-  decide: (local, entry) =>
-    entry.type === 'link' || isUnchangedInput(local, entry) || local.stats.mtimeMs <= entry.mtimeMs
-      ? 'replace'
-      : 'keep',
-}
 
 interface Dependencies {
   readonly plans: Pick<ResultPlans, 'outlineOf' | 'unitsOf'>
@@ -41,38 +33,73 @@ interface Dependencies {
 
 /** What the jobs that were applied so far mean for the next one. */
 interface Chain {
-  readonly jobIds: readonly JobId[]
+  /** The jobs that come after the current one. */
+  readonly later: readonly JobId[]
   readonly listings: PagedListing[]
   /** By the id of each job or whole array. Empty with an overlay. */
   readonly outlines: ReadonlyMap<JobId, JobOutline>
   readonly edits: FolderEdits
+  readonly tree: InheritedTree
+}
+
+/** The results of one job. */
+interface Listed {
+  readonly jobId: JobId
+  readonly source: ResultSource
+  readonly started: readonly ResultUnit[]
+  readonly listing: PagedListing
+  readonly hasUnfinished: boolean
 }
 
 /**
- * Applies the changes of the jobs in `stage.results` to a new sandbox, in order. Returns warnings for the unit's stderr.
+ * Merges the results of the jobs in `stage.results` into a new sandbox, in order. Where one conflicts with the user's edit, the
+ * edit stays. Returns warnings for the unit's stderr.
  * Throws `UNIT_FAILED` if a file cannot be fetched, or if two of the jobs changed it in parallel.
  */
 export async function inheritResults(
   dependencies: Dependencies,
   order: UnitOrder,
-  sandbox: string,
+  sandbox: Sandbox,
   signal: AbortSignal,
 ): Promise<string[]> {
   const submission = Buffer.from(encodeStatement(order.statement!)).toString('base64')
-  const warnings: string[][] = []
   const jobIds = (order.earlierJobs ?? []).map((reference) => earlierJobFor(reference, order.array?.index))
   const outlines = new Map<JobId, JobOutline>()
-  for (const id of new Set(order.overlay ? [] : jobIds.map(submittedIdOf)))
-    outlines.set(id, await inherit(id, signal, () => dependencies.plans.outlineOf(id)))
-  const edits = new FolderEdits(sandbox)
+  const tree = new InheritedTree(sandbox.work, jobIds, outlines)
+  const pending = tree.isComplete ? [] : jobIds
+  const warnings: string[][] = []
+  const read = <Result>(jobId: JobId, step: () => Promise<Result>): Promise<Result | undefined> =>
+    inherit(jobId, signal, step).catch((thrown: unknown) => {
+      // The folder stands in for a job whose results it has had, if the grid has lost them since.
+      if (!tree.hasMerged(jobId) || signal.aborted) throw thrown
+      warnings.push([`${asRoostError(thrown).message}; they are used as they are in the folder`])
+      return undefined
+    })
+  for (const id of new Set(order.overlay ? [] : pending.map(submittedIdOf))) {
+    const outline = await read(id, () => dependencies.plans.outlineOf(id))
+    if (outline) outlines.set(id, outline)
+  }
+  const edits = new FolderEdits(sandbox.work)
   if (order.folder?.here && outlines.size > 0)
     await edits.scan(Math.min(...[...outlines.values()].map(({ submittedAtMs }) => submittedAtMs)))
-  const chain: Chain = { jobIds, listings: [], outlines, edits }
-  for (const jobId of jobIds) {
+  const listings: PagedListing[] = []
+  for (const [at, jobId] of pending.entries()) {
+    if (!order.overlay && !outlines.has(submittedIdOf(jobId))) continue
     const call: ResultCall = { jobId, submission, signal, caller: { via: 'process' } }
-    warnings.push(await inherit(jobId, signal, () => apply(dependencies, order, sandbox, call, chain)))
+    const chain: Chain = { later: jobIds.slice(at + 1), listings, outlines, edits, tree }
+    const list = (): Promise<Listed> => listJob(dependencies, order, call, chain)
+    let listed = await read(jobId, list)
+    if (!listed) continue
+    const step = async (): Promise<string[]> => {
+      const current = listed ?? (await list())
+      // If a holder fails during the transfer, the next list names another.
+      listed = undefined
+      return apply(current, order, sandbox, chain)
+    }
+    warnings.push((await inherit(jobId, signal, step)).map((text) => `job ${jobId}: ${text}`))
   }
-  await edits.touch(new Destination(sandbox, { policy: LAST_WRITER_WINS }))
+  await edits.touch(Destination.forReading(sandbox.work))
+  await rm(join(sandbox.work, PROVENANCE_NAME), { force: true })
   return warnings.flat()
 }
 
@@ -87,14 +114,12 @@ function inherit<Result>(jobId: JobId, signal: AbortSignal, step: () => Promise<
   return withRetries(attempt, { attemptsCountMax: TRIES_COUNT_MAX, isRetryable, wait })
 }
 
-/** With an overlay, the jobs are steps in one file system, so everything in it carries over, whatever its age. */
-async function apply(
+async function listJob(
   { plans, router }: Dependencies,
   { overlay }: UnitOrder,
-  sandbox: string,
   call: ResultCall,
-  { jobIds, listings, outlines, edits }: Chain,
-): Promise<string[]> {
+  { later, outlines }: Chain,
+): Promise<Listed> {
   const source: ResultSource = {
     list: (request) => router.list(request, call),
     async *read(request) {
@@ -103,41 +128,42 @@ async function apply(
   }
   const unitsOf = (id: JobId): Promise<ResultUnit[]> => plans.unitsOf(id, call.signal)
   const started = await unitsOf(call.jobId)
-  const units = await withoutReplacedUnits(started, jobIds.slice(listings.length + 1), outlines, unitsOf)
+  const units = await withoutReplacedUnits(started, later, outlines, unitsOf)
   const exited = units.filter(({ hasExited }) => hasExited)
   const listing = await (overlay ? listOverlay(source, exited) : PagedListing.of(source, exited, { hashes: true }))
-  const lostEdits = new Set<string>()
-  const record: ReplacePolicy['record'] = (name, digest, entry, previous) => {
-    if (!previous || previous.digest === digest || isUnchangedInput(previous, entry)) return
-    if (edits.isUnseenBy(entry, previous.stats)) lostEdits.add(name)
-  }
-  const destination = new Destination(sandbox, {
-    policy: overlay ? { decide: () => 'replace' } : { ...LAST_WRITER_WINS, record },
-    suffix: `.roost-${call.jobId.slice(0, 10)}`,
+  return { jobId: call.jobId, source, started, listing, hasUnfinished: exited.length < units.length }
+}
+
+/** With an overlay, the jobs are steps in one file system, so everything in it carries over. */
+async function apply(
+  { jobId, source, started, listing, hasUnfinished }: Listed,
+  { overlay }: UnitOrder,
+  sandbox: Sandbox,
+  { listings, outlines, edits, tree }: Chain,
+): Promise<string[]> {
+  await tree.begin(started, listing, overlay ? [] : listings)
+  const merge = new Merge(sandbox.work, tree, {
+    suffix: `.roost-${jobId.slice(0, 10)}`,
+    force: Boolean(overlay),
+    hasBases: true,
+    dropsConflicts: true,
   })
-  const nameOf = (id: JobId): string => outlines.get(id)!.name
-  if (!overlay) await requireNoConflicts(new ParallelWrites(listings, nameOf).find(listing, destination))
-  const others = await findOtherElementsFiles(started, listing, listings, outlines)
-  let hasSpared = false
-  const slice = new TimeSlice()
-  for (const { entry } of listing) {
-    if (entry.type === 'deleted' && others.has(entry.name)) hasSpared = true
-    else if (entry.type === 'deleted')
-      await destination.remove(entry, { isForced: Boolean(overlay) || edits.wasSentLater(entry) })
-    if (slice.isOver) await slice.next()
+  await merge.plan(listing)
+  requireNoParallelWrites(merge, tree)
+  await merge.clearWay(listing)
+  const warnings = [hasUnfinished ? ['the files of its unfinished units are not included'] : []]
+  for (const { entries } of listing.pages()) {
+    warnings.push(await applyPage(source, entries, merge))
+    recordInherited(sandbox, tree.arrived.splice(0))
   }
-  const warnings = [exited.length < units.length ? ['the files of its unfinished units are not included'] : []]
-  if (hasSpared) warnings.push(['the results of other elements that it deleted are kept'])
-  for (const { entries } of listing.pages()) warnings.push(await applyPage(source, entries, destination, others))
-  // The worker cannot tell an edit from a result that was fetched while the job ran.
+  await merge.applyDeletions(listing)
   warnings.push(
-    [...lostEdits].map(
-      (name) => `wrote ${JSON.stringify(name)} later than the version in your folder, so this job gets the later one`,
-    ),
+    [...merge.conflicts.keys()].map((name) => `wrote ${JSON.stringify(name)}, but this job gets your own version`),
+    [...merge.undeleted].map((name) => `deleted ${JSON.stringify(name)}, but this job gets another version`),
   )
-  if (!overlay) await edits.add(listing, outlines.get(submittedIdOf(call.jobId))!.submittedAtMs)
+  if (!overlay) await edits.add(listing, outlines.get(submittedIdOf(jobId))!.submittedAtMs)
   listings.push(listing)
-  return warnings.flat().map((text) => `job ${call.jobId}: ${text}`)
+  return warnings.flat()
 }
 
 /** Lists an overlay, including the contents of caches. */
@@ -147,27 +173,18 @@ async function listOverlay(source: ResultSource, units: readonly ResultUnit[]): 
   return caches.length === 0 ? listing : PagedListing.of(source, units, { paths: [OVERLAY_ROOT, ...caches] })
 }
 
-async function requireNoConflicts(conflicts: AsyncIterable<ParallelWrite>): Promise<void> {
-  let first: ParallelWrite | undefined
-  let count = 0
-  for await (const conflict of conflicts) {
-    first ??= conflict
-    count++
-  }
-  if (first) throw new ParallelWriteError(first, count - 1)
+/** Throws if a job's results conflict with those of an earlier one. */
+function requireNoParallelWrites({ conflicts }: Merge, tree: InheritedTree): void {
+  const parallel = [...conflicts.values()].filter(({ origin }) => origin === 'parallel')
+  const [first] = parallel
+  if (!first) return
+  const jobs = [tree.writerOf(first.local)!, first.unit].map(jobOf)
+  throw new ParallelWriteError(first.local.name, jobs, parallel.length - 1)
 }
 
-/** Downloads entries, and returns warnings. They leave `others` in place. Throws `TRANSFER_FAILED` if a file does not arrive. */
-async function applyPage(
-  source: ResultSource,
-  entries: readonly ListedEntry[],
-  destination: Destination,
-  others: ReadonlyMap<string, ResultEntry>,
-): Promise<string[]> {
-  const isVariant = (entry: ResultEntry): boolean =>
-    others.has(entry.name) && areDifferent(entry, others.get(entry.name)!)
-  const variants = new Set(entries.map(({ entry }) => entry).filter(isVariant))
-  const { placed, skipped } = await download(source, entries, destination, { keepsAllLinks: true, variants })
+/** Downloads entries, and returns warnings. Throws `TRANSFER_FAILED` if a file does not arrive. */
+async function applyPage(source: ResultSource, entries: readonly ListedEntry[], merge: Merge): Promise<string[]> {
+  const { placed, skipped } = await merge.download(source, entries, { keepsAllLinks: true })
   const failed = skipped.find(({ entry, error }) => error && entry.type !== 'skipped')
   if (failed) throw new RoostError('TRANSFER_FAILED', `${JSON.stringify(failed.entry.name)}: ${failed.reason}`)
   return [
@@ -180,7 +197,7 @@ async function applyPage(
 }
 
 class ParallelWriteError extends RoostError {
-  constructor({ name, jobs }: ParallelWrite, othersCount: number) {
+  constructor(name: string, jobs: readonly JobId[], othersCount: number) {
     const files = JSON.stringify(name) + (othersCount > 0 ? ` and ${othersCount} more` : '')
     const advice = 'give each its own file, or merge the versions in your folder and rerun this job'
     super('UNIT_FAILED', `jobs ${jobs.join(' and ')} wrote different contents to ${files} in parallel; ${advice}`)

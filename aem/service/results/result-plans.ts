@@ -70,7 +70,7 @@ export class ResultPlans {
     if (local) return local
     const runsOnce = description?.tasks !== undefined
     const units = await this.unitsOf(id, call.signal, attempt, events, job.description?.service !== undefined)
-    const { here, shared, mounted, directory, out = [], results = [] } = description?.stage ?? {}
+    const { here, shared, mounted, directory, snapshot, out = [], results = [] } = description?.stage ?? {}
     return {
       id,
       submittedAtMs,
@@ -84,7 +84,12 @@ export class ResultPlans {
       // The outputs of a batch script include its logs, which it may have moved.
       ...(job.state === 'done' && out.length > 0 && !(here && runsOnce) && { hasOutputs: true }),
       ...(here && {
-        folder: { isShared: Boolean(shared ?? mounted), directory, isLocal: await this.#isLocal(id, directory) },
+        folder: {
+          isShared: Boolean(shared ?? mounted),
+          directory,
+          snapshot: snapshot?.sha256,
+          isLocal: await this.#isLocal(id, directory),
+        },
       }),
     }
   }

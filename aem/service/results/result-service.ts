@@ -231,7 +231,7 @@ export class ResultService {
     const warnings =
       order.folder?.shared || order.folder?.mounted
         ? ['this job runs in place, so it sees the results of earlier jobs only after `roost get`']
-        : await inheritResults(earlier, order, directory.work, signal)
+        : await inheritResults(earlier, order, directory, signal)
     await appendFile(directory.stream('stderr'), warnings.map((text) => `roost: ${text}\n`).join(''))
   }
 

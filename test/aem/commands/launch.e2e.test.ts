@@ -261,20 +261,13 @@ test.each(['roost get $J', ':'])("a repeated element keeps another one's version
   expect(outcome.stderr).toContain('units wrote different contents to 1 file (result)')
 })
 
-test("a dependant is warned if another job's newer result hides its predecessor's", async () => {
+test("a dependant gets its predecessor's result, even if another job's is in the folder", async () => {
   const project = new Project(owner, {})
   const run = `roost run ${REMOTE} --here`
   const first = (await project.sh(`${run} -d 'echo a >model; echo x >same' && roost wait @last >&2`)).stdout.trim()
   await project.sh(`${run} 'echo b >model; echo x >same'`)
   const read = `${run} -d --after ${first} cat model >&2 && roost wait @last >&2 && roost logs @last`
-  const hidden = await project.sh(read)
-  expect(hidden.stdout).toBe('b\n')
-  expect(hidden.stderr).toMatch(new RegExp(`gets 1 file \\(model\\) from job \\w+, not from job ${first.slice(0, 10)}`))
-  const repaired = await project.sh(`roost get ${first} model --force >&2 && ${read}`)
-  expect(repaired, repaired.stderr).toMatchObject({
-    stdout: 'a\n',
-    stderr: expect.not.stringContaining('not from job'),
-  })
+  expect((await project.sh(read)).stdout).toBe('a\n')
 })
 
 test('a dependant refuses a partial rerun whose other elements have no note', async () => {
@@ -390,7 +383,7 @@ test.each([
   expect(outcome, outcome.stderr).toMatchObject({ status: 0, stdout: `${seen}\n`.repeat(3) })
 })
 
-test('results that the folder does not send reach a later job, or are named', async () => {
+test('results that the folder does not send reach a later job', async () => {
   const project = new Project(owner, {
     '.roostignore': 'big\n',
     'jobs.yaml': pipeline(
@@ -401,19 +394,16 @@ test('results that the folder does not send reach a later job, or are named', as
   })
   const again = await project.sh('roost submit --wait jobs.yaml >&2 && roost rerun @last')
   expect(again, again.stderr).toMatchObject({ status: 0, stdout: 'big\nlink\n' })
-  expect((await project.sh('rm small; roost rerun @last')).stderr).toContain('will not see 2 files (big, link)')
+  expect(await project.sh('rm small; roost rerun @last')).toMatchObject({ status: 0, stdout: 'big\nlink\n' })
 })
 
-test('a change to a partly fetched job is refused', async () => {
+test('a later job gets the change to a partly fetched one, and the rest of its results', async () => {
   const project = new Project(owner, { input: '' })
   const id = (await project.sh("roost run --here --detach 'touch a b'")).stdout.trim()
   const later = `roost run --here --after ${id} ls a b`
   const untouched = `roost run --here --detach --after ${id} ls a b && roost wait @last`
   expect((await project.sh(`roost wait ${id} && roost get ${id} a && ${untouched}`)).status).toBe(0)
-  expect(await project.sh(`rm a; ${later}`)).toMatchObject({
-    status: 7,
-    stderr: expect.stringContaining('other results are not in this folder'),
-  })
+  expect(await project.sh(`rm a; ${later}`)).toMatchObject({ status: 2, stdout: 'b\n' })
 })
 
 test('a continued job does not get back a result that the user deleted', async () => {

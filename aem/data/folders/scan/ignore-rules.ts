@@ -1,9 +1,9 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
-import { basename, dirname, join, relative } from 'node:path'
+import { join, relative } from 'node:path'
 import ignore, { type Ignore } from 'ignore'
 import { decodeText, encodingOf } from '../../../../lib/terminal/index.ts'
 import { decodePath, diskPath } from '../index.ts'
-import { Repository } from './repository.ts'
+import { Repository, repositoryOf } from './repository.ts'
 
 /** Git's view of a directory. */
 interface GitRules {
@@ -47,9 +47,7 @@ export class IgnoreRules {
    * patterns exclude the folder itself, it is not part of that project, and inherits none of them.
    */
   static forProject(directory: string): IgnoreRules {
-    let top = directory
-    while (basename(top) !== '' && !existsSync(join(top, '.git'))) top = dirname(top)
-    const repository = new Repository(existsSync(join(top, '.git')) ? top : directory)
+    const repository = repositoryOf(directory)
     const git = gitRulesOf(repository, '')
     let rules = new IgnoreRules('', git, ['.git'])
     let above = repository.top

@@ -1,7 +1,8 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { createReadStream, existsSync, lstatSync, readlinkSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { RoostError } from '../../../../overlay/index.ts'
 import { decodePath, diskPath, parentOf } from '../index.ts'
 
@@ -10,16 +11,31 @@ const TIMEOUT_MS = 60_000
 const OUTPUT_BYTES_MAX = 1024 ** 3
 /** The mode of an index entry that stands for a submodule. */
 const GITLINK = '160000'
+const BRANCHES = 'refs/heads/'
+const SHA1_CHARS = 40
 
 /** The paths in a repository's index, with the directories above them. */
 export type TrackedPaths = ReadonlyMap<string, 'submodule' | 'other'>
+
+/** What a work tree has checked out. `branch` is absent for a detached head. */
+export interface Head {
+  readonly commit: string
+  readonly branch?: string
+}
+
+/** Returns the repository that a directory is in. Outside any, the result has only the user's own settings. */
+export function repositoryOf(directory: string): Repository {
+  let top = directory
+  while (basename(top) !== '' && !existsSync(join(top, '.git'))) top = dirname(top)
+  return new Repository(existsSync(join(top, '.git')) ? top : directory)
+}
 
 /**
  * Asks Git what only it knows about a work tree: which files it tracks, and which ignore files are configured. A
  * directory without `.git` has only the user's own settings.
  *
  * The repository is named explicitly, so it may belong to another user. That is safe because these commands read only
- * the configuration and the index, with the file system monitor and all transports turned off.
+ * the configuration, the references and the index, with the file system monitor and all transports turned off.
  */
 export class Repository {
   readonly top: string
@@ -27,6 +43,7 @@ export class Repository {
   isUnreadable = false
   readonly #gitDirectory: string
   #tracked: TrackedPaths | undefined
+  #blobs: ReadonlySet<string> | undefined
 
   constructor(top: string) {
     this.top = top
@@ -50,6 +67,32 @@ export class Repository {
   get tracked(): TrackedPaths {
     this.#tracked ??= this.#readIndex()
     return this.#tracked
+  }
+
+  /** Returns undefined outside a repository, and before its first commit. */
+  readHead(): Head | undefined {
+    const listed =
+      this.#gitDirectory === '.git' ? this.#ask('rev-parse', 'HEAD', '--symbolic-full-name', 'HEAD') : undefined
+    const [commit, reference = ''] = listed?.split('\n') ?? []
+    if (commit === undefined) return undefined
+    return reference.startsWith(BRANCHES) ? { commit, branch: reference.slice(BRANCHES.length) } : { commit }
+  }
+
+  hasBranch(branch: string): boolean {
+    return this.#ask('show-ref', '--verify', '--quiet', BRANCHES + branch) !== undefined
+  }
+
+  /** Returns whether the index has a file's contents, under any name. Filters such as Git LFS hide them. */
+  async hasContentsOf(file: string): Promise<boolean> {
+    const lines = (): string[] => this.#ask('ls-files', '-z', '--stage')?.split('\0').slice(0, -1) ?? []
+    this.#blobs ??= new Set(this.#gitDirectory === '.git' ? lines().map((line) => line.split(' ', 2)[1]!) : [])
+    const [sample] = this.#blobs
+    if (sample === undefined) return false
+    const stats = lstatSync(file)
+    const hash = createHash(sample.length === SHA1_CHARS ? 'sha1' : 'sha256').update(`blob ${stats.size}\0`)
+    if (stats.isSymbolicLink()) hash.update(readlinkSync(file, 'buffer'))
+    else for await (const chunk of createReadStream(file)) hash.update(chunk as Buffer)
+    return this.#blobs.has(hash.digest('hex'))
   }
 
   #readIndex(): TrackedPaths {

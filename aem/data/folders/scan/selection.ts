@@ -13,6 +13,7 @@ import {
   TimeSlice,
   type Entry,
   type FileEntry,
+  PROVENANCE_NAME,
 } from '../index.ts'
 import { mainFileOf } from '../../disk/index.ts'
 import { hasCredentialContent, hasCredentialName } from './credentials.ts'
@@ -171,7 +172,7 @@ class Selector {
       }
       const [path, file] = [directory.name + name, `${directory.file === '/' ? '' : directory.file}/${name}`]
       const stats = lstatSync(diskPath(file), { throwIfNoEntry: false })
-      if (stats === undefined || isPartName(name)) continue
+      if (stats === undefined || isPartName(name) || path === PROVENANCE_NAME) continue
       const isDirectory = stats.isDirectory()
       const isLink = stats.isSymbolicLink()
       if (rules.names(name)) this.#named.add(path)

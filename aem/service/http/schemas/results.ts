@@ -35,6 +35,7 @@ export const resultPlanSchema = z
     folder: z
       .object({
         directory: z.string().optional(),
+        snapshot: z.string().optional().openapi({ description: 'The hash of the copy that was sent.' }),
         isLocal: z.boolean().openapi({ description: 'Whether the job was submitted at this node.' }),
         isShared: z.boolean().openapi({ description: 'Whether the job ran in the directory itself.' }),
       })

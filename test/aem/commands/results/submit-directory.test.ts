@@ -13,8 +13,8 @@ const MODULE = new URL('../../../../aem/commands/results/submit-directory.ts', i
 function replacedFolder() {
   const [root, stateDir] = [realpathSync(folderWith({ 'exp/sub/in': '' })), folderWith({})]
   const [directory, old] = [join(root, 'exp'), join(root, 'old')]
-  new Journal(stateDir, directory).recordUpload(Date.now())
-  const plan = { id: 'a'.repeat(26), submittedAtMs: Date.now(), folder: { isLocal: true, directory } } as never
+  new Journal(stateDir, directory).recordUpload('snapshot', { readAtMs: 0 })
+  const plan = { id: 'a'.repeat(26), folder: { isLocal: true, directory, snapshot: 'snapshot' } } as never
   const context = { stateDir } as never
   expect(folderPath(context, plan)).toBe(directory)
   renameSync(directory, old)

@@ -1,3 +1,6 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import {
   encodeFiles,
   type FileRequest,
@@ -14,7 +17,7 @@ export const SUBMITTED_AT_MS = 1e12 - 60_000
 
 export const jobIdAt = (at: number): string => 'abc'[at]!.repeat(26)
 
-/** Applies the results of arrays to a sandbox, and returns the warnings. Each file has the number of its element. All but the first array have `labels`. */
+/** Applies the results of arrays to a sandbox, and returns the warnings. Each file has its `text`, or else `x`. All but the first array have `labels`. */
 export function inherit(
   sandbox: string,
   jobs: readonly Elements[],
@@ -46,12 +49,16 @@ export function inherit(
       }
     },
     read: async ({ files }: FileRequest) =>
-      encodeFiles(files, async function* ({ unitId }) {
-        yield Buffer.from(elementOf(unitId))
+      encodeFiles(files, async function* ({ unitId, name }) {
+        const entries = elementsOf(unitId)[Number(elementOf(unitId))]!
+        yield Buffer.from(Array.isArray(entries) ? entries.find((entry) => entry.name === name).text : 'x')
       }),
   }
   const earlierJobs = jobs.map((_, at) => jobIdAt(at))
   const order = { statement: {}, folder: { here: true }, earlierJobs } as unknown as UnitOrder
   const dependencies = { plans, router } as unknown as Parameters<typeof inheritResults>[0]
-  return inheritResults(dependencies, order, sandbox, new AbortController().signal)
+  const path = mkdtempSync(join(tmpdir(), 'roost-unit-'))
+  return inheritResults(dependencies, order, { path, work: sandbox }, new AbortController().signal).finally(() =>
+    rmSync(path, { recursive: true }),
+  )
 }

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -7,10 +8,12 @@ import { treeOf } from '../../data/results/tree.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
 import { inherit, jobIdAt, SUBMITTED_AT_MS } from './inheritance.ts'
 
-const file = (name: string, sha256: string): ResultEntry => ({
+const baseOf = (text: string) => ({ bytes: 1, mtimeMs: 0, content: hash('sha256', text) })
+const file = (name: string, text: string): ResultEntry & { text: string } => ({
   type: 'file',
   name,
-  sha256,
+  text,
+  sha256: hash('sha256', text),
   bytes: 1,
   mode: 0o644,
   mtimeMs: 1e12,
@@ -25,20 +28,16 @@ const COUNTS = [0, LISTING_PAGE_COUNT - 2, LISTING_PAGE_COUNT - 1, LISTING_PAGE_
 
 test.each(COUNTS)('the first element keeps a name that follows %i others', async (count) => {
   const sandbox = temporaryDirectory()
-  const elements = [
-    [...padding('a', count), file('m', 'one')],
-    [file('m', 'two'), file('z', 'two')],
-    [file('m', 'one')],
-  ]
+  const elements = [[...padding('a', count), file('m', '1')], [file('m', '2'), file('z', '2')], [file('m', '1')]]
   const warnings = await inherit(sandbox, [elements])
   const tree = Object.fromEntries(readdirSync(sandbox).map((name) => [name, readFileSync(join(sandbox, name), 'utf8')]))
-  expect(tree).toEqual({ m: '0', 'm.roost-element-1': '1', z: '1' })
+  expect(tree).toEqual({ m: '1', 'm.roost-element-1': '2', z: '2' })
   expect(warnings).toEqual([`job ${jobIdAt(0)}: another version of m is in m.roost-element-1`])
 })
 
 test.each(COUNTS)('finds parallel writes to names that follow %i others', async (count) => {
-  const first = [file('b', 'one'), ...padding('c', count), file('m', 'one'), file('same', 'one'), file('z', 'one')]
-  const second = [...padding('a', count), file('m', 'two'), file('same', 'one'), file('z', 'two')]
+  const first = [file('b', '1'), ...padding('c', count), file('m', '1'), file('same', '1'), file('z', '1')]
+  const second = [...padding('a', count), file('m', '2'), file('same', '1'), file('z', '2')]
   await expect(inherit(temporaryDirectory(), [[first], [second, second]])).rejects.toThrow(
     `jobs ${jobIdAt(0)}_0 and ${jobIdAt(1)}_0 wrote different contents to "m" and 1 more in parallel`,
   )
@@ -46,9 +45,9 @@ test.each(COUNTS)('finds parallel writes to names that follow %i others', async 
 
 test('a file that a job has deleted does not conflict with a later one', async () => {
   const sandbox = temporaryDirectory()
-  const deletion: ResultEntry = { type: 'deleted', name: 'm', base: { bytes: 1, mtimeMs: 1e12 } }
-  await inherit(sandbox, [[[file('m', 'one')]], [[deletion]], [[], [file('m', 'two')]]])
-  expect(readFileSync(join(sandbox, 'm'), 'utf8')).toBe('1')
+  const deletion: ResultEntry = { type: 'deleted', name: 'm', base: baseOf('1') }
+  await inherit(sandbox, [[[file('m', '1')]], [[deletion]], [[], [file('m', '2')]]])
+  expect(readFileSync(join(sandbox, 'm'), 'utf8')).toBe('2')
 })
 
 const PARTIAL = { 'roost/first-run': jobIdAt(0), 'roost/part-of': jobIdAt(0) }
@@ -64,17 +63,17 @@ test.each([
   },
 ])('after $what, $left is left', async ({ labels, left }) => {
   const sandbox = temporaryDirectory()
-  await inherit(sandbox, [[[file('old', 'one')], [file('other', 'two')]], [[file('new', 'one')]]], { labels })
+  await inherit(sandbox, [[[file('old', '1')], [file('other', '2')]], [[file('new', '1')]]], { labels })
   expect(readdirSync(sandbox)).toEqual(left)
 })
 
 test.each([
-  { labels: PARTIAL, tree: { m: '1', 'm.roost-element-0': '0' } },
-  { labels: {}, tree: { m: '0' } },
+  { labels: PARTIAL, tree: { m: '1', 'm.roost-element-0': '2' } },
+  { labels: {}, tree: { m: '2' } },
 ])("an array with $labels that rewrites another element's file leaves $tree", async ({ labels, tree }) => {
   const sandbox = temporaryDirectory()
-  const rewritten = { ...file('m', 'two'), base: { bytes: 1, mtimeMs: 1e12 } }
-  await inherit(sandbox, [[[], [file('m', 'one')]], [[rewritten]]], { labels })
+  const rewritten = { ...file('m', '2'), base: baseOf('1') }
+  await inherit(sandbox, [[[], [file('m', '1')]], [[rewritten]]], { labels })
   expect(treeOf(sandbox)).toEqual(tree)
 })
 
@@ -83,9 +82,9 @@ test.each([
   { what: 'another array', labels: {}, left: [] },
 ])('after $what has deleted the results of two elements, $left is left', async ({ labels, left }) => {
   const sandbox = temporaryDirectory()
-  const base = { bytes: 1, mtimeMs: 1e12 }
+  const base = baseOf('1')
   const deletions = ['partial', 'other'].map((path): ResultEntry => ({ type: 'deleted', name: path, base }))
-  await inherit(sandbox, [[[file('partial', 'one')], [file('other', 'two')]], [deletions]], { labels })
+  await inherit(sandbox, [[[file('partial', '1')], [file('other', '1')]], [deletions]], { labels })
   expect(readdirSync(sandbox)).toEqual(left)
 })
 
@@ -102,24 +101,15 @@ function sandboxWith(seconds: Record<string, number>): string {
 test('only the files that were edited while a job ran become newer than its results, in their order', async () => {
   const seconds = { Makefile: -5, fetched: 30, header: 10, source: 20, later: 70 }
   const sandbox = sandboxWith(seconds)
-  const fetched = { ...file('fetched', 'one'), mtimeMs: SUBMITTED_AT_MS + 30_000 }
-  await inherit(sandbox, [[[fetched]], [[file('out', 'one')]]])
+  const fetched = { ...file('fetched', 'x'), mtimeMs: SUBMITTED_AT_MS + 30_000 }
+  await inherit(sandbox, [[[fetched]], [[file('out', '1')]]])
   const times = Object.keys(seconds).map((name) => Math.round(statSync(join(sandbox, name)).mtimeMs - SUBMITTED_AT_MS))
   expect(times).toEqual([-5_000, 30_000, 60_001, 60_002, 70_000])
 })
 
 test('an edited file that a later job of the chain has deleted stays deleted', async () => {
   const sandbox = sandboxWith({ source: 20 })
-  const deletion: ResultEntry = { type: 'deleted', name: 'source', base: { bytes: 1, mtimeMs: 1e12 + 1 } }
-  await inherit(sandbox, [[[file('out', 'one')]], [[deletion]]])
+  const deletion: ResultEntry = { type: 'deleted', name: 'source', base: baseOf('x') }
+  await inherit(sandbox, [[[file('out', '1')]], [[deletion]]])
   expect(readdirSync(sandbox)).toEqual(['out'])
-})
-
-test('warns of an edit that a job has overwritten, but not of older or newer files', async () => {
-  const seconds = { old: -5, edited: 30, later: 70 }
-  const base = { bytes: 1, mtimeMs: SUBMITTED_AT_MS - 5_000 }
-  const written = Object.keys(seconds).map((name) => ({ ...file(name, 'one'), base }))
-  expect(await inherit(sandboxWith(seconds), [[written]])).toEqual([
-    `job ${jobIdAt(0)}: wrote "edited" later than the version in your folder, so this job gets the later one`,
-  ])
 })

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
   readdirSync,
+  readFileSync,
   realpathSync,
   renameSync,
   rmSync,
@@ -16,24 +17,23 @@ import { Readable } from 'node:stream'
 import { beforeEach, expect, test } from 'vitest'
 import { Selector } from '../../../../aem/execution/results/index.ts'
 import {
+  byName,
   DisplacedFiles,
-  download,
   encodeFiles,
   Journal,
-  Merge,
   type Base,
   type Download,
-  type FetchedJob,
   type FileEntry,
   type ResultEntry,
   type ResultSource,
 } from '../../../../aem/data/results/index.ts'
+import { Merge, UserFolder, type FetchedJob } from '../../../../aem/data/merge/index.ts'
 import { partNameFor } from '../../../../lib/common/disk/index.ts'
 import { temporaryDirectory } from '../../execution/fixture.ts'
-import { ignoredIn, selectFiles, type Selection } from '../../../../aem/data/folders/scan/index.ts'
+import { selectFiles, type Selection } from '../../../../aem/data/folders/scan/index.ts'
 import { failCalls } from '../failing-disk.ts'
 import { folderWith } from '../folders/fixture.ts'
-import { treeOf } from './tree.ts'
+import { treeOf } from '../results/tree.ts'
 
 type Result = ResultEntry & { readonly text?: string }
 
@@ -63,7 +63,7 @@ async function fetch(
     after = [] as string[],
     hasExited = true,
     to = root,
-    pipeline = undefined as string[] | undefined,
+    isParallel = false,
     completes = [] as string[],
     force = false,
   } = {},
@@ -76,10 +76,10 @@ async function fetch(
     node: 'node',
     hasExited,
   }))
-  // Jobs are submitted in alphabetical order.
   const job: FetchedJob = {
     id: idOf(id),
-    submittedAtMs: id.charCodeAt(0),
+    upload: { knownUntil: isParallel ? 0 : Infinity, readAtMs: 0 },
+    completedRuns: completes.map(idOf),
     units,
     updates: true,
     after: after.map(idOf),
@@ -100,34 +100,34 @@ async function fetch(
     results.map((entry) => ({ unit: units[at]!, replica: 'node', entry })),
   )
   const journal = new Journal(stateDir, to)
-  const isIgnored = (name: string): boolean => ignoredIn(to)(join(to, name))
   const displacedFiles = new DisplacedFiles(stateDir)
-  const merge = new Merge(journal, job, entries, {
-    to,
-    force,
-    displacedFiles,
-    suffix: '.job',
-    completedRuns: completes.map(idOf),
-    parallel: pipeline && { pipeline: pipeline.map(idOf) },
-    suffixOf: (old) => `.roost-${old[0]}`,
-    isIgnored,
-  })
-  await merge.clearWay()
-  await merge.planDatabases()
-  const result = await download(source, entries, merge.destination)
-  merge.recordDirectories()
-  await merge.applyDeletions()
-  if (hasExited) merge.markFetched()
-  else merge.markPartlyFetched()
+  const folder = new UserFolder(journal, job, entries, { displacedFiles, suffixOf: (old) => `.roost-${old[0]}` })
+  const merge = new Merge(to, folder, { force, suffix: '.job', hasBases: true })
+  const sorted = entries.toSorted((one, other) => byName(one.entry, other.entry))
+  await merge.plan(sorted)
+  await merge.clearWay(sorted)
+  const result = await merge.download(source, entries)
+  folder.recordDirectories(merge.destination)
+  await merge.applyDeletions([...sorted, ...(await folder.listVanished(merge.destination))])
+  if (hasExited) folder.markFetched(merge.removed)
+  else folder.markPartlyFetched()
   journal.save()
-  displaced = { tree: displacedFiles.directory ? treeOf(displacedFiles.directory) : {}, reported: merge.displaced }
+  displaced = { tree: displacedFiles.directory ? treeOf(displacedFiles.directory) : {}, reported: folder.displaced }
   return result
 }
 
 /** Returns what a job's entry says about a file that it was sent. */
 function sent(name: string): { base: Base } {
   const { size: bytes, mtimeMs } = statSync(join(root, name))
-  return { base: { bytes, mtimeMs } }
+  return {
+    base: {
+      bytes,
+      mtimeMs,
+      content: createHash('sha256')
+        .update(readFileSync(join(root, name)))
+        .digest('hex'),
+    },
+  }
 }
 
 function select(folder = root): Promise<Selection> {
@@ -153,7 +153,7 @@ test('merges elements, keeps each different version, and transfers nothing twice
   expect(requested).toHaveLength(6)
 })
 
-test('replaces an input only if it is the one that the job started with', async () => {
+test('a base without contents, as in the results of 0.4, is recognised by its size and time', async () => {
   for (const name of ['sent', 'edited', 'unsent']) writeFileSync(join(root, name), 'old')
   const base = { bytes: 3, mtimeMs: statSync(join(root, 'sent')).mtimeMs }
   await fetch([
@@ -171,11 +171,10 @@ test("replaces an earlier job's result only if the job started from it and it wa
 })
 
 test.each([
-  ['was written after the submission', 1e12, [], { table: 'b', 'table.job': 'c' }],
-  ['is from the same pipeline', 1, ['b', 'c'], { table: 'b', 'table.job': 'c' }],
-  ['is from an earlier run', 1, ['c'], { table: 'c', 'table.roost-b': 'b' }],
-])('keeps both versions if an unseen result %s', async (_, mtimeMs, pipeline, tree) => {
-  for (const id of ['b', 'c']) await fetch([[file('table', id, { mtimeMs })]], { id, pipeline })
+  ['was fetched after the submission', true, { table: 'b', 'table.job': 'c' }],
+  ['was here before it', false, { table: 'c', 'table.roost-b': 'b' }],
+])('keeps both versions if an unseen result %s', async (_, isParallel, tree) => {
+  for (const id of ['b', 'c']) await fetch([[file('table', id)]], { id, isParallel })
   expect(treeOf(root)).toEqual(tree)
 })
 
@@ -286,11 +285,6 @@ test.each(['.', 'result'])('forgets the fetched jobs after %s is removed and not
   expect(new Journal(stateDir, root).hasFetched(idOf('a'))).toBe(false)
 })
 
-test('an older job does not take a name from a newer one', async () => {
-  for (const id of ['b', 'a']) await fetch([[file('model', id)]], { id })
-  expect(treeOf(root)).toEqual({ model: 'b', 'model.job': 'a' })
-})
-
 test("the next job gets ignored results, but not the user's ignored files or what .roostignore lists", async () => {
   folderWith({ '.gitignore': 'out/\n*.pt\n.env', '.roostignore': 'large.pt', 'out/mine': '', '.env': 'secret' }, root)
   await fetch([[directory('out/17'), ...['out/log', 'model.pt', 'large.pt', '.env'].map((name) => file(name, 'a'))]])
@@ -305,9 +299,9 @@ test('a credential that stayed behind is not replaced, even if an earlier job up
 })
 
 test('a version that was set aside stays here, with the log of its database', async () => {
-  await fetch([[file('db', 'a'), file('db-wal', 'a')]])
-  await fetch([[file('db', 'b')]], { id: 'b' })
-  expect(treeOf(root)).toEqual({ db: 'b', 'db.roost-a': 'a', 'db.roost-a-wal': 'a' })
+  await fetch([[file('db', OLD_DB), file('db-wal', 'a')]])
+  await fetch([[file('db', NEW_DB)]], { id: 'b' })
+  expect(treeOf(root)).toEqual({ db: NEW_DB, 'db.roost-a': OLD_DB, 'db.roost-a-wal': 'a' })
   expect((await select()).entries).toMatchObject([{ path: 'db' }])
 })
 
@@ -350,7 +344,8 @@ test('an edited result is sent, and the edit is kept if the job changes it', asy
   folderWith({ log: 'mine' }, root)
   expect(await carried()).toEqual(['log'])
   await fetch([[file('log', 'b', sent('log'))]], { id: 'b' })
-  expect(treeOf(root)).toMatchObject({ log: 'b', 'log.roost-edited': 'mine' })
+  expect(treeOf(root)).toMatchObject({ log: 'b' })
+  expect(displaced).toEqual({ tree: { log: 'mine' }, reported: ['log'] })
 })
 
 test('results are recognised after a rename, in a moved folder, and from above and below', async () => {
@@ -366,12 +361,14 @@ test('results are recognised after a rename, in a moved folder, and from above a
   expect(await carried(join(moved, 'sub'))).toEqual(['best.pt', 'own.pt'])
 })
 
-test("a job's deletions remove only untouched files that jobs created", async () => {
-  folderWith({ source: 'mine', 'own/': '' }, root)
+test("a job's deletions remove only untouched files that jobs created, and empty directories", async () => {
+  folderWith({ source: 'mine', 'own/x': '', 'empty/': '' }, root)
   await fetch([[directory('out'), file('out/x', 'a'), file('edited', 'a'), file('source', 'tidy', sent('source'))]])
   folderWith({ edited: 'mine' }, root)
   const files = ['out/x', 'edited', 'source'].map((name): Result => ({ type: 'deleted', name, ...sent(name) }))
-  await fetch([[...['out', 'own', '..'].map((name): Result => ({ type: 'deleted', name })), ...files]], { id: 'b' })
+  await fetch([[...['out', 'own', 'empty', '..'].map((name): Result => ({ type: 'deleted', name })), ...files]], {
+    id: 'b',
+  })
   expect(readdirSync(root)).toEqual(['edited', 'own', 'source'])
 })
 
@@ -433,6 +430,7 @@ test('what was fetched midway goes if the job has removed it since', async () =>
   folderWith({ edited: 'mine' }, root)
   await fetch([[file('db', '2')]])
   expect(readdirSync(root)).toEqual(['db', 'edited'])
+  expect(displaced.reported).toEqual(['db-journal'])
 })
 
 const LOG = file('log', '')
@@ -443,8 +441,6 @@ test.each([
   { why: 'the list was cut', last: [LOG, unlisted('.')] },
   { why: 'its directory is unreadable', last: [LOG, unlisted('out')] },
   { why: 'the backup is partial', last: [file('large', '', { isOmitted: true })] },
-  { why: 'the sandbox has vanished', last: [], suffix: '.roost-a' },
-  { why: 'only older files are left', last: [file('log', '', { mtimeMs: 1 })], suffix: '.roost-a' },
   { why: 'another attempt started over', last: [LOG], attempt: 2, suffix: '.roost-a' },
 ])(
   'a checkpoint that was fetched midway survives if $why',
@@ -455,13 +451,11 @@ test.each([
   },
 )
 
-test('a source that was edited during a build is sent as newer than the build, and may still be replaced', async () => {
+test('a source that was edited during a build is sent as newer than the build', async () => {
   utimesSync(join(folderWith({ 'a.c': 'x' }, root), 'a.c'), 1_000, 1_000)
   await fetch([[file('a.o', '')]])
   const times = (await select()).entries.map((entry) => entry.type === 'file' && entry.laterMtimeMs)
   expect(times).toEqual([1e12 + 1, undefined])
-  await fetch([[file('a.c', 'tidy', { base: { bytes: 1, mtimeMs: 1e12 + 1 } })]], { id: 'b' })
-  expect(treeOf(root)).toEqual({ 'a.c': 'tidy', 'a.o': '' })
 })
 
 test('a source that was edited during a build is newer than the part of it that was fetched', async () => {
@@ -469,13 +463,6 @@ test('a source that was edited during a build is newer than the part of it that 
   await fetch([[file('a.o', '')]], { hasExited: false })
   expect((await select()).entries).toMatchObject([{ laterMtimeMs: 1e12 + 1 }, { path: 'a.o' }])
   expect(new Journal(stateDir, root).hasFetched(idOf('a'))).toBe(false)
-})
-
-test("a job's view of the folder dates from the start of its upload", () => {
-  const nowMs = Date.now()
-  new Journal(stateDir, folderWith({ a: '' }, root)).recordUpload(nowMs - 1e6)
-  const journal = new Journal(stateDir, root)
-  expect([nowMs, nowMs + 1e6].map((atMs) => journal.readTimeOf(atMs))).toEqual([nowMs - 1e6, nowMs + 1e6])
 })
 
 test('directories that cannot work without what was left behind are not sent', async () => {
@@ -494,8 +481,8 @@ test('reads the records of earlier releases, and skips damaged ones', async () =
   const record = JSON.stringify({ name: 'out/model', digest: digestOf('a'), job: idOf('a'), atMs: 1 })
   folderWith({ [`results/${digestOf(realpathSync(root))}`]: `\nnull\n{"na\n${record}` }, stateDir)
   expect(await carried()).toEqual(['out', 'out/model'])
-  await fetch([[file('out/model', 'b')]], { id: 'b' })
-  expect(treeOf(root)).toMatchObject({ 'out/model': 'b', 'out/model.roost-a': 'a' })
+  await fetch([[file('out/model', 'b')]], { id: 'b', after: ['a'] })
+  expect(treeOf(root)).toEqual({ '.gitignore': 'out/', 'out/model': 'b' })
 })
 
 test('a full disk costs only the file that does not fit, whose earlier version stays until the next fetch', async () => {

@@ -1,0 +1,280 @@
+import { mainFileOf } from '../disk/index.ts'
+import { parentOf, TimeSlice } from '../folders/index.ts'
+import {
+  Destination,
+  digestOf,
+  download,
+  type Decision,
+  type DestinationOptions,
+  type Download,
+  type DownloadOptions,
+  type ListedEntry,
+  type LocalFile,
+  type ResultEntry,
+  type ResultSource,
+  type ResultUnit,
+} from '../results/index.ts'
+import { CreatedDirectories, DivertedGroups, partsOfDatabase, repositoryOf } from './groups.ts'
+import { decide, decideAsOne, type Action, type Origin, type PathState } from './rules.ts'
+
+/** Stands for contents that equal no others. */
+const [UNKNOWN_BASE, UNKNOWN_RESULT] = ['unknown base', 'unknown result']
+
+/** The tree that receives results: what is known about its files, and what it does with those that give way. */
+export interface Tree {
+  /** Without `local`, `newer` means that the tree has had this result, whatever is at its path now. */
+  originOf(name: string, local: LocalFile | undefined, unit: ResultUnit): Origin
+  /** Returns whether a file's contents exist elsewhere too. */
+  hasCopy(local: LocalFile): Promise<boolean>
+  /** Is called once `name` has a result's contents. `previous` is what had the name before. */
+  record(name: string, digest: string, listed: Result, previous: LocalFile | undefined): void
+  /** Is called just before `result` replaces a file, or the file is deleted. Returns false if it must be set aside instead. */
+  release(local: LocalFile, result: ResultEntry | undefined): boolean
+  /** Renames a file, and the other parts of its database. */
+  setAside(local: LocalFile, parts: readonly LocalFile[], destination: Destination): void
+}
+
+export type Result = Pick<ListedEntry, 'entry' | 'unit'>
+
+export interface MergeOptions extends Omit<DestinationOptions, 'policy'> {
+  /** Whether the job got its files from this tree. Otherwise its bases say nothing about them. */
+  readonly hasBases: boolean
+  /** Leaves out a result that conflicts, instead of giving it the suffix. */
+  readonly dropsConflicts?: boolean
+}
+
+export interface Conflict {
+  readonly origin: Origin
+  readonly local: LocalFile
+  readonly unit: ResultUnit
+}
+
+/**
+ * Carries out the merge of one job's results into a tree, by the rules in rules.ts. Each file is decided again just before it
+ * is replaced, and a merge that was interrupted can be repeated. Call `plan`, `clearWay`, `download` and `applyDeletions`, in
+ * that order.
+ */
+export class Merge {
+  readonly destination: Destination
+  /** The files that both sides have written. */
+  readonly conflicts = new Map<string, Conflict>()
+  readonly diverted = new DivertedGroups()
+  readonly removed = new Set<string>()
+  /** The files that the job deleted, and that stay because they have changed or have no copy. */
+  readonly undeleted = new Set<string>()
+  readonly #tree: Tree
+  readonly #options: MergeOptions
+  readonly #directories = new CreatedDirectories()
+  readonly #units = new WeakMap<ResultEntry, ResultUnit>()
+  /** The names that belong to other elements of the array. */
+  readonly #taken = new Set<string>()
+  /** The results whose names are taken by the other kind of entry: a file for a directory, or the reverse. */
+  readonly #obstructed: Result[] = []
+  /** The local journals and logs of each database that the job's version replaces. */
+  readonly #oldLogs = new Map<string, readonly LocalFile[]>()
+  /** Those of them whose names the job's own take. */
+  readonly #rewrittenLogs = new Set<string>()
+  /** Whether the units have exited and listed everything. Otherwise a file that is missing may still exist. */
+  #isWhole = false
+
+  constructor(root: string, tree: Tree, options: MergeOptions) {
+    this.#tree = tree
+    this.#options = options
+    const resultOf = (entry: ResultEntry): Result => ({ entry, unit: this.#units.get(entry)! })
+    this.destination = new Destination(root, {
+      ...options,
+      policy: {
+        decide: (local, entry, digest) => this.#decideFile(local, resultOf(entry), digest),
+        divert: (name) => this.diverted.rename(name, options.suffix ?? ''),
+        setAside: (local) => this.#setAside(local),
+        displace: (local, entry) => void (tree.release(local, entry) || options.force || this.#setAside(local)),
+        record: (name, digest, entry, previous) => {
+          for (const log of this.#takeOldLogs(name)) if (!this.#rewrittenLogs.has(log.name)) this.#remove(log)
+          tree.record(name, digest, resultOf(entry), previous)
+        },
+      },
+    })
+  }
+
+  /** Finds the conflicts, without changing anything. `entries` are in the order of their names, and then of their units. */
+  async plan(entries: Iterable<ListedEntry>): Promise<void> {
+    const slice = new TimeSlice()
+    const databases = new Map<string, Result>()
+    let isWhole = true
+    for (const listed of entries) {
+      const { entry, unit } = listed
+      if (slice.isOver) await slice.next()
+      this.#directories.see(listed)
+      if (!unit.hasExited || isGap(entry)) isWhole = false
+      if (entry.type === 'cache' || entry.type === 'skipped' || this.#isSettled(listed)) continue
+      if (this.#options.suffix === undefined || this.#directories.variantRootOf(listed) !== undefined) continue
+      // The download reports a path that cannot be read, and does not replace it.
+      const local = await this.#planPath(listed).catch(() => undefined)
+      const isPart = local?.isDatabase || mainFileOf(entry.name) !== entry.name
+      if (isPart && !databases.has(entry.name)) databases.set(entry.name, listed)
+    }
+    for (const main of new Set([...databases.keys()].map(mainFileOf))) await this.#planDatabase(main, databases)
+    this.#isWhole = isWhole
+  }
+
+  /** Frees the names that the job has turned from files into directories, or the reverse. */
+  async clearWay(entries: Iterable<Result>): Promise<void> {
+    if (this.#obstructed.length === 0) return
+    for (const { entry, unit } of this.#obstructed) {
+      const local = entry.type === 'directory' ? await this.destination.inspect(entry.name, entry.base) : undefined
+      if (local) this.#apply(decide(this.#stateOf(local, { entry, unit }, UNKNOWN_RESULT)), local)
+    }
+    const files = this.#obstructed.filter(({ entry }) => entry.type !== 'directory')
+    const names = new Set(files.map(({ entry }) => entry.name))
+    const isBelow = (name: string): boolean => name !== '' && (names.has(parentOf(name)) || isBelow(parentOf(name)))
+    const below: Result[] = []
+    for (const listed of names.size > 0 ? entries : []) if (isBelow(listed.entry.name)) below.push(listed)
+    await this.applyDeletions(below)
+    for (const name of names) this.destination.removeIfEmpty(name)
+  }
+
+  /** Writes some or all of the results. All entries with one name must be in one call, in the order of their units. */
+  download(source: ResultSource, entries: readonly ListedEntry[], options: DownloadOptions = {}): Promise<Download> {
+    const isDropped = ({ entry: { name } }: ListedEntry): boolean =>
+      this.#options.dropsConflicts === true && this.diverted.rootOf(name) !== undefined
+    const wanted = entries.filter((listed) => !this.#isSettled(listed) && !isDropped(listed))
+    for (const { entry, unit } of wanted) this.#units.set(entry, unit)
+    const variantRootOf = (listed: ListedEntry): string | undefined =>
+      this.#directories.variantRootOf(listed) ?? (this.#taken.has(listed.entry.name) ? listed.entry.name : undefined)
+    return download(source, wanted, this.destination, { ...options, ...(!options.directoryOf && { variantRootOf }) })
+  }
+
+  /** Deletes what the job has deleted, unless one of its units wrote it. Call it once all results are here. */
+  async applyDeletions(entries: Iterable<Result>): Promise<void> {
+    if (!this.#isWhole) return
+    const slice = new TimeSlice()
+    const deletions = new Map<string, Result>()
+    let written: string | undefined
+    for (const listed of entries) {
+      const { type, name } = listed.entry
+      if (type !== 'deleted') written = name
+      if (written === name) deletions.delete(name)
+      else if (!this.#isSettled(listed) && this.diverted.rootOf(name) === undefined) deletions.set(name, listed)
+      if (slice.isOver) await slice.next()
+    }
+    // Contents go before their directories.
+    for (const listed of [...deletions.values()].sort(
+      (one, other) => other.entry.name.length - one.entry.name.length,
+    )) {
+      await this.#delete(listed)
+      if (slice.isOver) await slice.next()
+    }
+  }
+
+  #isSettled({ entry, unit }: Result): boolean {
+    return this.#tree.originOf(entry.name, undefined, unit) === 'newer'
+  }
+
+  async #planPath(listed: Result): Promise<LocalFile | undefined> {
+    const { entry, unit } = listed
+    const { name, type } = entry
+    const stats = this.destination.statsOf(name)
+    if (!stats || type === 'deleted') return undefined
+    if (stats.isDirectory() !== (type === 'directory')) this.#obstructed.push(listed)
+    if (stats.isDirectory() || type === 'directory') return undefined
+    const local = await this.destination.inspect(name, entry.base)
+    if (!local || this.#options.force) return local
+    const state = this.#stateOf(local, listed, digestOf(entry) ?? UNKNOWN_RESULT)
+    if (decide(state) !== 'conflict') return local
+    const { origin } = state
+    if (origin === 'sibling') this.#taken.add(name)
+    else if (!this.conflicts.has(name)) this.conflicts.set(name, { origin, local, unit })
+    const isNew = origin === 'parallel' && this.#directories.has(unit, parentOf(name))
+    const root = repositoryOf(name) ?? (isNew ? parentOf(name) : undefined)
+    if (root !== undefined) this.diverted.add({ kind: 'directory', root })
+    return local
+  }
+
+  async #planDatabase(main: string, results: ReadonlyMap<string, Result>): Promise<void> {
+    const names = partsOfDatabase(main)
+    if (!names.slice(1).some((name) => results.has(name) || this.destination.statsOf(name))) return
+    const mainFile =
+      this.destination.statsOf(main) && (await this.destination.inspect(main, results.get(main)?.entry.base))
+    if (!mainFile?.isDatabase) return
+    const { unit } = names.flatMap((name) => results.get(name) ?? [])[0]!
+    const parts: PathState[] = []
+    const [logs, rewritten] = [[] as LocalFile[], [] as string[]]
+    for (const name of names) {
+      const entry = results.get(name)?.entry ?? { type: 'deleted', name }
+      const local = await this.destination.inspect(name, entry.base)
+      // Reading alone changes the shared memory, and creates an empty log.
+      const counted = local?.stats.size === 0 ? undefined : local
+      const theirs = entry.type === 'deleted' ? undefined : (digestOf(entry) ?? UNKNOWN_RESULT)
+      if (local && name !== main && local.digest !== theirs) logs.push(local)
+      if (name !== main && theirs !== undefined) rewritten.push(name)
+      if (!name.endsWith('-shm')) parts.push(this.#stateOf(counted, { entry, unit }, theirs))
+    }
+    const action = this.#options.force ? 'take' : decideAsOne(parts)
+    if (action === 'take') {
+      for (const { name } of logs) this.conflicts.delete(name)
+      for (const name of rewritten) this.#rewrittenLogs.add(name)
+      this.#oldLogs.set(main, logs)
+    } else if (action === 'conflict') {
+      this.conflicts.set(main, { origin: parts[0]!.origin, local: mainFile, unit })
+      this.diverted.add({ kind: 'database', root: main })
+    }
+  }
+
+  #stateOf(local: LocalFile | undefined, { entry, unit }: Result, theirs: string | undefined): PathState {
+    const name = local?.name ?? entry.name
+    const ours = local?.digest
+    const { base } = this.#options.hasBases && name === entry.name ? entry : {}
+    const origin = this.#tree.originOf(name, local, unit)
+    if (!base) return { base: undefined, ours, theirs, origin }
+    // A base may be named in another way than a local file, so the destination has compared them.
+    return { base: local?.isBase ? ours : (base.content ?? UNKNOWN_BASE), ours, theirs, origin }
+  }
+
+  #decideFile(local: LocalFile, result: Result, digest: string): Decision {
+    if (this.#options.force || this.#rewrittenLogs.has(local.name)) return 'take'
+    // With the same contents on both sides, the decision is about the mode and the time.
+    const action = decide(this.#stateOf(local, result, digest === local.digest ? UNKNOWN_RESULT : digest))
+    return action === 'conflict' && this.#options.dropsConflicts ? 'keep' : action
+  }
+
+  async #delete(listed: Result): Promise<void> {
+    const { name, base } = listed.entry
+    const stats = this.destination.statsOf(name)
+    if (stats?.isDirectory()) return this.destination.removeIfEmpty(name)
+    const local = stats && (await this.destination.inspect(name, base))
+    if (!local) return
+    const state = this.#stateOf(local, listed, undefined)
+    const action = decide({ ...state, hasCopy: local.isBase && (await this.#tree.hasCopy(local)) })
+    if (action === 'conflict' && !this.#options.force) this.undeleted.add(name)
+    else this.#apply(action === 'conflict' ? 'take' : action, local)
+  }
+
+  /** Frees a file's name, if the action asks for that. */
+  #apply(action: Action, local: LocalFile): void {
+    if (action === 'keep' || action === 'conflict') return
+    if (!this.destination.isCurrent(local)) this.undeleted.add(local.name)
+    else if (action === 'take') this.#remove(local)
+    else this.#setAside(local)
+  }
+
+  #remove(local: LocalFile): void {
+    if (!this.#tree.release(local, undefined)) return this.#setAside(local)
+    this.destination.unlink(local.name)
+    this.removed.add(local.name)
+  }
+
+  #setAside(local: LocalFile): void {
+    this.#tree.setAside(local, this.#takeOldLogs(local.name), this.destination)
+  }
+
+  /** Returns the logs that would corrupt a database's new version. */
+  #takeOldLogs(database: string): LocalFile[] {
+    const logs = this.#oldLogs.get(database) ?? []
+    this.#oldLogs.delete(database)
+    return logs.filter((log) => this.destination.isCurrent(log))
+  }
+}
+
+function isGap(entry: ResultEntry): boolean {
+  return entry.type === 'skipped' ? entry.isError : entry.type === 'file' && entry.isOmitted === true
+}

@@ -1,0 +1,69 @@
+import { shape, type ShapeOf } from '../../../overlay/index.ts'
+import { earlierJobFor, EARLIER_JOBS_MAX, submittedIdOf } from '../../protocol/index.ts'
+import { ENTRIES_COUNT_MAX, TimeSlice } from '../folders/index.ts'
+import { Destination, identityOf, type Journal, type JournalRecord } from '../results/index.ts'
+
+/**
+ * A job that starts from earlier jobs gets what they left, plus the user's own edits. Only the user's journal can tell those
+ * from results, so what it knows travels with the folder, in a file that the worker removes.
+ */
+
+const name = shape.text(4_096)
+export const provenanceShape = shape.record({
+  /** The first jobs of `stage.results`, as far as all their results have been merged into the folder. */
+  merged: shape.list(shape.text(64), EARLIER_JOBS_MAX),
+  /** The paths at which the folder may nevertheless lack their results, through no edit of the user's. */
+  open: shape.list(name, ENTRIES_COUNT_MAX),
+  /** The files that are results, and not edits, as long as they have these contents. */
+  results: shape.list(shape.record({ name, digest: shape.text(4_100) }), ENTRIES_COUNT_MAX),
+  /** The paths that the user has changed or deleted since fetching them from a later job of `stage.results`. */
+  edited: shape.list(shape.record({ name, job: shape.text(64) }), ENTRIES_COUNT_MAX),
+})
+
+export type Provenance = ShapeOf<typeof provenanceShape>
+
+export const NO_PROVENANCE: Provenance = { merged: [], open: [], results: [], edited: [] }
+
+/** Describes a folder to a job that starts from `references`. `sent` has the paths that go into its snapshot. */
+export async function provenanceOf(
+  journal: Journal,
+  references: readonly string[],
+  sent: ReadonlySet<string>,
+): Promise<Provenance> {
+  const ids = references.map((reference) => earlierJobFor(reference))
+  const firstUnmerged = ids.findIndex((id) => !journal.hasFetched(id) && !journal.hasFetched(submittedIdOf(id)))
+  const merged = firstUnmerged < 0 ? ids : ids.slice(0, firstUnmerged)
+  const [unmergedRuns, runs] = [new Set(ids.slice(merged.length).map(submittedIdOf)), new Set(ids.map(submittedIdOf))]
+  const folder = Destination.forReading(journal.directory)
+  const records = journal.pathRecords()
+  const contested = new Set(
+    records.flatMap((one) => (one.conflictsWith && folder.statsOf(one.name) ? one.conflictsWith : [])),
+  )
+  // Another job can have replaced a result only if it was fetched later.
+  const mergedAtMs = Math.min(
+    ...merged.map((id) => (journal.jobRecordOf(id) ?? journal.jobRecordOf(submittedIdOf(id)))!.atMs),
+  )
+  const open = new Set(contested)
+  const results: Provenance['results'][number][] = []
+  const edited: Provenance['edited'][number][] = []
+  const slice = new TimeSlice()
+  for (const record of records) {
+    if (slice.isOver) await slice.next()
+    const [path, job] = [record.name.replace(/\/$/, ''), submittedIdOf(record.job)]
+    const stats = folder.statsOf(path)
+    const isLeftOut = stats ? !sent.has(path) : record.isLeftOut === true
+    // The worker compares the contents, so a file that looks untouched need not be read here.
+    const looksUntouched = stats?.isFile() === true && record.identity === identityOf(stats)
+    const isResult = isLeftOut || looksUntouched || (await isAsFetched(folder, record, path))
+    if (isResult && (runs.has(job) ? isLeftOut : record.atMs > mergedAtMs)) open.add(path)
+    if (isResult && !isLeftOut && record.digest) results.push({ name: path, digest: record.digest })
+    if (!isResult && unmergedRuns.has(job) && !record.isProvisional) edited.push({ name: path, job })
+  }
+  return { merged, open: [...open], results, edited }
+}
+
+/** Returns whether a path still has what a job put there. */
+export async function isAsFetched(folder: Destination, record: JournalRecord, path = record.name): Promise<boolean> {
+  const local = folder.statsOf(path) && (await folder.inspect(path))
+  return record.isRemoved ? local === undefined : local?.digest === (record.digest ?? '')
+}

@@ -1,0 +1,267 @@
+import { lstatSync } from 'node:fs'
+import { join } from 'node:path'
+import { parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
+import { isWithin } from '../disk/index.ts'
+import { parentOf } from '../folders/index.ts'
+import { repositoryOf, type Repository } from '../folders/scan/index.ts'
+import {
+  cachesIn,
+  elementOf,
+  hasLostData,
+  identityOf,
+  isTornCopy,
+  staysInside,
+  type Destination,
+  type DisplacedFiles,
+  type Journal,
+  type JournalRecord,
+  type ListedEntry,
+  type LocalFile,
+  type ResultEntry,
+  type ResultUnit,
+  type Upload,
+} from '../results/index.ts'
+import type { Result, Tree } from './merge.ts'
+import type { Origin } from './rules.ts'
+
+export interface FetchedJob {
+  readonly id: JobId
+  readonly units: readonly ResultUnit[]
+  /** Whether the job may replace its inputs and earlier results, or only files that came from itself. */
+  readonly updates: boolean
+  /** The jobs whose results it started from. */
+  readonly after: readonly JobId[]
+  /** What was known when its folder was sent. A job without a folder counts as sent after everything that is here. */
+  readonly upload: Pick<Upload, 'knownUntil' | 'readAtMs'>
+  /** Returns whether it is a rerun of a job. A rerun of a stored folder has no upload of its own. */
+  readonly repeats?: (job: JobId) => boolean
+  /** The later jobs that repeat some of its elements. */
+  readonly partialReruns?: readonly JobId[]
+  /** The elements that those have started. */
+  readonly repeatedElements?: ReadonlySet<number | undefined> | undefined
+  /** The earlier runs that supply the elements which it does not repeat. */
+  readonly completedRuns?: readonly JobId[]
+}
+
+interface UserFolderOptions {
+  readonly displacedFiles: Pick<DisplacedFiles, 'keep'>
+  /** Returns the suffix for a job's version of a file. */
+  readonly suffixOf: (job: JobId) => string
+}
+
+/** An old version of `name`, which is now called `keptAs`. */
+export interface KeptFile {
+  readonly name: string
+  readonly keptAs: string
+  readonly isEdited: boolean
+}
+
+/**
+ * A directory of the user's, as it receives one job's results. Its journal says which contents came from which job. The
+ * versions that are replaced or deleted go to `DisplacedFiles`.
+ */
+export class UserFolder implements Tree {
+  readonly kept: KeptFile[] = []
+  /** The files whose previous versions are in `DisplacedFiles`, apart from results that were merely updated. */
+  readonly displaced: string[] = []
+  readonly #journal: Journal
+  readonly #job: FetchedJob
+  readonly #entries: readonly ListedEntry[]
+  readonly #options: UserFolderOptions
+  readonly #units: ReadonlySet<UnitId>
+  readonly #elements: ReadonlySet<number | undefined>
+  /** The attempt that is being fetched, for the job or each of its elements. */
+  readonly #attempts = new Map<JobId, number>()
+  readonly #hasUnfetchedFiles: boolean
+  /** The digests of the results that are here. */
+  readonly #arrived = new Set<string>()
+  #byName: ReadonlyMap<string, ResultEntry> | undefined
+  #repository: Repository | undefined
+  #lastWriteMs = 0
+
+  constructor(journal: Journal, job: FetchedJob, entries: readonly ListedEntry[], options: UserFolderOptions) {
+    this.#journal = journal
+    this.#job = job
+    this.#entries = entries
+    this.#options = options
+    this.#units = new Set(job.units.map(({ unitId }) => unitId))
+    this.#elements = new Set(job.units.map(({ unitId }) => elementOf(unitId)))
+    for (const { jobId, attempt } of job.units.flatMap(({ unitId }) => parseUnitId(unitId) ?? []))
+      this.#attempts.set(jobId, attempt)
+    this.#hasUnfetchedFiles = cachesIn(entries).length > 0 || entries.some(({ entry }) => entry.type === 'skipped')
+  }
+
+  originOf(name: string, local: LocalFile | undefined, unit: ResultUnit): Origin {
+    if (!local) return 'user'
+    const known = this.#journal.recordOf(name)
+    if (known?.digest !== local.digest) return this.#isTorn(local) ? 'superseded' : 'user'
+    if (known.isSetAside) return 'user'
+    if (this.#isFromSuccessor(known) || this.#isFromRerun(known, unit)) return 'newer'
+    if (this.#isOwn(known)) return 'superseded'
+    if (this.#isFromOtherElement(known)) return 'sibling'
+    const { updates, after, upload, repeats } = this.#job
+    if (!updates) return 'user'
+    if (after.some((earlier) => isPartOf(known.job, earlier))) return 'superseded'
+    if (this.#isFromEarlierAttempt(known)) return 'unseen'
+    if (known.atMs > upload.knownUntil && !repeats?.(known.job)) return 'parallel'
+    // A file that a job has only updated is still the user's, such as a credential that stayed behind this time.
+    return known.isGenerated ? 'unseen' : 'user'
+  }
+
+  async hasCopy({ name, digest }: LocalFile): Promise<boolean> {
+    const known = this.#journal.recordOf(name)
+    if (this.#arrived.has(digest) || (known?.isGenerated && known.digest === digest)) return true
+    this.#repository ??= repositoryOf(this.#journal.directory)
+    return this.#repository.hasContentsOf(join(this.#journal.directory, name))
+  }
+
+  record(name: string, digest: string, { entry, unit }: Result, previous: LocalFile | undefined): void {
+    this.#arrived.add(digest)
+    const known = this.#journal.recordOf(name)
+    if (known?.digest === digest && (known.isSetAside || this.#isFromSuccessor(known))) return
+    const stats = lstatSync(join(this.#journal.directory, name))
+    if (stats.isFile()) this.#lastWriteMs = Math.max(this.#lastWriteMs, stats.mtimeMs)
+    const isNew = !previous || (previous.digest !== digest && this.#isTorn(previous))
+    const isGenerated = isNew ? !entry.base : known?.isGenerated && known.digest === previous.digest
+    const isConflict = name !== entry.name && name.includes(this.#options.suffixOf(this.#job.id))
+    this.#journal.add({
+      name,
+      digest,
+      job: this.#job.id,
+      unit: unit.unitId,
+      identity: identityOf(stats),
+      ...(isGenerated && { isGenerated }),
+      ...(!unit.hasExited && { isProvisional: true, ...(entry.base && { wasInput: true }) }),
+      ...(isConflict && { conflictsWith: entry.name }),
+    })
+  }
+
+  release({ name, digest, stats }: LocalFile, result: ResultEntry | undefined): boolean {
+    // A file that the job only renamed is here under its new name.
+    if (!result && this.#arrived.has(digest)) return true
+    const known = this.#journal.recordOf(name)
+    const isResult = known?.isGenerated === true && known.digest === digest
+    const isUpdate = result !== undefined && (result.type === 'file' || stats.isSymbolicLink())
+    // An ordinary update of a result is worth no note.
+    const isMinor = isResult && isUpdate && !this.#hasUnfetchedFiles
+    const isKept = this.#options.displacedFiles.keep(join(this.#journal.directory, name), name, { isMinor })
+    if (isKept && !isMinor) this.displaced.push(name)
+    return isKept || isMinor
+  }
+
+  setAside({ name, digest, stats }: LocalFile, parts: readonly LocalFile[], destination: Destination): void {
+    const { job = this.#job.id, digest: fetched } = this.#journal.recordOf(name) ?? {}
+    const isEdited = digest !== fetched
+    const keptAs = destination.freeName(name, isEdited ? '.roost-edited' : this.#options.suffixOf(job))
+    const move = (suffix: string, fields: Partial<JournalRecord>): void => {
+      destination.rename(name + suffix, keptAs + suffix)
+      this.#journal.add({ name: keptAs + suffix, job, isSetAside: true, ...fields })
+      this.kept.push({ name: name + suffix, keptAs: keptAs + suffix, isEdited })
+    }
+    move('', isEdited ? {} : { digest, identity: identityOf(stats) })
+    for (const part of parts) move(part.name.slice(name.length), {})
+  }
+
+  /** Returns the job that wrote a file, if it is a result. */
+  writerOf(name: string): JobId | undefined {
+    return this.#journal.recordOf(name)?.job
+  }
+
+  /** Records the directories that the job created, so that the next job gets even the empty ones. */
+  recordDirectories(destination: Destination): void {
+    const names = this.#entries.map(({ entry }) => entry.name)
+    const clones = new Set(names.filter((name) => name.endsWith('/.git')).map(parentOf))
+    for (const { entry, unit } of this.#entries) {
+      const stats = entry.type === 'directory' ? destination.statsOf(entry.name) : undefined
+      if (!stats?.isDirectory()) continue
+      this.#journal.add({
+        name: `${entry.name}/`,
+        job: this.#job.id,
+        unit: unit.unitId,
+        identity: identityOf(stats),
+        ...(clones.has(entry.name) && { lacksRepository: true }),
+        ...(!unit.hasExited && { isProvisional: true }),
+      })
+    }
+  }
+
+  /** Lists what was fetched while the job ran, and is in none of its final lists. The job created it, and removed it again. */
+  async listVanished(destination: Destination): Promise<Result[]> {
+    const caches = this.#entries.filter(({ entry }) => entry.type === 'cache')
+    const vanished: Result[] = []
+    for (const known of this.#provisionalRecords()) {
+      const name = known.name.replace(/\/$/, '')
+      if (known.wasInput || this.#entryAt(name) || caches.some(({ entry }) => isWithin(name, entry.name))) continue
+      const local = destination.statsOf(name) && (await destination.inspect(name))
+      const isUntouched = local?.digest === (known.digest ?? '')
+      if (isUntouched) vanished.push({ entry: { type: 'deleted', name }, unit: this.#job.units[0]! })
+    }
+    return vanished
+  }
+
+  /** Records that the folder has everything that the job left, and lacks what it has `removed`. */
+  markFetched(removed: Iterable<string>): void {
+    const { id: job, after, upload } = this.#job
+    for (const { isProvisional: _isProvisional, ...known } of this.#provisionalRecords()) this.#journal.add(known)
+    for (const name of removed) this.#journal.add({ name, job, isRemoved: true })
+    for (const { entry } of this.#entries)
+      if (entry.type === 'link' && !staysInside(entry) && !this.#journal.recordOf(entry.name))
+        this.#journal.add({ name: entry.name, job, isLeftOut: true })
+    const lastWriteMs = this.#journal.jobRecordOf(job)?.lastWriteMs ?? this.#lastWriteMs
+    this.#journal.add({ name: `/${job}`, job, after, readAtMs: upload.readAtMs, lastWriteMs })
+  }
+
+  /** Records how new the results are that have arrived without the rest, so that make notices edits during the job. */
+  markPartlyFetched(): void {
+    this.#journal.recordPartialFetch(this.#job.id, this.#job.upload.readAtMs, this.#lastWriteMs)
+  }
+
+  #provisionalRecords(): JournalRecord[] {
+    return this.#journal.provisionalRecords().filter((known) => this.#isOwn(known) || this.#isFromEarlierAttempt(known))
+  }
+
+  #entryAt(name: string): ResultEntry | undefined {
+    this.#byName ??= new Map(this.#entries.map(({ entry }) => [entry.name, entry]))
+    return this.#byName.get(name)
+  }
+
+  /** Recognises this job's result after a power cut has shortened it. Its record may be lost too. */
+  #isTorn(local: LocalFile): boolean {
+    const [known, entry] = [this.#journal.recordOf(local.name), this.#entryAt(local.name)]
+    if (known?.digest === local.digest || !entry) return false
+    return isTornCopy(local, entry) || (known !== undefined && this.#isOwn(known) && hasLostData(known, local.stats))
+  }
+
+  #isOwn({ job, unit, isSetAside }: JournalRecord): boolean {
+    return !isSetAside && (unit === undefined ? job === this.#job.id : this.#units.has(unit))
+  }
+
+  /** A partial rerun replaces the results of the elements that it repeats. */
+  #isFromRerun({ job, unit }: JournalRecord, writer: ResultUnit): boolean {
+    if (!this.#job.partialReruns?.includes(submittedIdOf(job))) return false
+    const element = elementOf(writer.unitId)
+    return element === elementOf(unit) || (this.#job.repeatedElements?.has(element) ?? false)
+  }
+
+  /** A partial rerun is sent the results of the other elements, which it would not have seen in the first run. */
+  #isFromOtherElement({ job, unit }: JournalRecord): boolean {
+    const { partialReruns = [], completedRuns = [] } = this.#job
+    const run = submittedIdOf(job)
+    return partialReruns.includes(run) || (completedRuns.includes(run) && !this.#elements.has(elementOf(unit)))
+  }
+
+  /** A later attempt may have started over, so it has not necessarily seen such a file. */
+  #isFromEarlierAttempt({ unit = '' }: JournalRecord): boolean {
+    const writer = parseUnitId(unit)
+    return writer !== undefined && writer.attempt < (this.#attempts.get(writer.jobId) ?? 0)
+  }
+
+  #isFromSuccessor({ job }: JournalRecord): boolean {
+    return this.#journal.jobRecordOf(job)?.after?.some((earlier) => isPartOf(this.#job.id, earlier)) ?? false
+  }
+}
+
+/** Returns whether two ids name the same job, or an array and one of its elements. */
+function isPartOf(one: JobId, other: JobId): boolean {
+  return one === other || one.startsWith(`${other}_`) || other.startsWith(`${one}_`)
+}

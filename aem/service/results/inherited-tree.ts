@@ -1,0 +1,122 @@
+import { lstatSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { RoostError } from '../../../overlay/index.ts'
+import { parseUnitId, submittedIdOf, type JobId } from '../../protocol/index.ts'
+import { PROVENANCE_NAME, TimeSlice } from '../../data/folders/index.ts'
+import {
+  NO_PROVENANCE,
+  provenanceShape,
+  type Origin,
+  type Provenance,
+  type Result,
+  type Tree,
+} from '../../data/merge/index.ts'
+import { Destination, digestOf, type LocalFile, type PagedListing, type ResultUnit } from '../../data/results/index.ts'
+import { relationOf, type Outlines } from './partial-reruns.ts'
+
+const PROVENANCE_BYTES_MAX = 256 * 1024 ** 2
+
+/** The sandbox of a new unit, as it receives the results of earlier jobs, one after another. */
+export class InheritedTree implements Tree {
+  /** The files that have arrived, with their digests. The caller empties it. */
+  readonly arrived: [name: string, sha256: string][] = []
+  readonly #sandbox: string
+  readonly #runs: readonly JobId[]
+  readonly #outlines: Outlines
+  readonly #merged: ReadonlySet<JobId>
+  readonly #open: ReadonlySet<string>
+  readonly #results: ReadonlyMap<string, string>
+  readonly #edited: ReadonlyMap<string, JobId>
+  /** What earlier jobs wrote under the names that the current one has too, oldest first. */
+  #writers = new Map<string, Result[]>()
+  #units: readonly ResultUnit[] = []
+
+  constructor(sandbox: string, jobIds: readonly JobId[], outlines: Outlines) {
+    const { merged, open, results, edited } = readProvenance(join(sandbox, PROVENANCE_NAME))
+    this.#sandbox = sandbox
+    this.#runs = jobIds.map(submittedIdOf)
+    this.#outlines = outlines
+    // A rerun of a stored folder may start from other jobs than the first run did.
+    const firstUnmerged = jobIds.findIndex((id) => !merged.includes(id) && !merged.includes(submittedIdOf(id)))
+    const unmerged = firstUnmerged < 0 ? [] : this.#runs.slice(firstUnmerged)
+    this.#merged = new Set(this.#runs.filter((run) => !unmerged.includes(run)))
+    this.#open = new Set(open)
+    this.#results = new Map(results.map(({ name, digest }) => [name, digest]))
+    this.#edited = new Map(edited.map(({ name, job }) => [name, job]))
+  }
+
+  /** Whether the folder came with all that the jobs have left, so that nothing needs to be read from them. */
+  get isComplete(): boolean {
+    return this.#open.size === 0 && this.#runs.every((run) => this.#merged.has(run))
+  }
+
+  /** Returns whether the folder came with the results of a job. */
+  hasMerged(job: JobId): boolean {
+    return this.#merged.has(submittedIdOf(job))
+  }
+
+  /** Prepares for the next job, given its started units and the lists of the jobs before it. */
+  async begin(units: readonly ResultUnit[], listing: PagedListing, earlier: readonly PagedListing[]): Promise<void> {
+    const [sandbox, slice] = [Destination.forReading(this.#sandbox), new TimeSlice()]
+    this.#units = units
+    this.#writers = new Map()
+    for (const { entry, unit } of listing) {
+      const { name, type } = entry
+      const mayCollide = earlier.length > 0 && type !== 'directory' && this.originOf(name, undefined, unit) !== 'newer'
+      if (mayCollide && sandbox.statsOf(name)) this.#writers.set(name, [])
+      if (slice.isOver) await slice.next()
+    }
+    for (const results of this.#writers.size > 0 ? earlier : [])
+      for (const { entry, unit } of results) {
+        this.#writers.get(entry.name)?.push({ entry, unit })
+        if (slice.isOver) await slice.next()
+      }
+  }
+
+  originOf(name: string, local: LocalFile | undefined, unit: ResultUnit): Origin {
+    const run = submittedIdOf(unit.unitId)
+    if (this.#merged.has(run) && !this.#open.has(name)) return 'newer'
+    const editedAfter = this.#edited.get(name)
+    if (editedAfter !== undefined && this.#runs.indexOf(editedAfter) >= this.#runs.indexOf(run)) return 'newer'
+    if (!local) return 'user'
+    const writer = this.writerOf(local)
+    if (writer) return relationOf(writer, unit, this.#units, this.#outlines)
+    return this.#results.get(name) === local.digest ? 'superseded' : 'user'
+  }
+
+  /** Returns the unit of an earlier job that wrote a file's contents. */
+  writerOf({ name, digest }: LocalFile): ResultUnit | undefined {
+    return this.#writers.get(name)?.findLast(({ entry }) => digestOf(entry) === digest)?.unit
+  }
+
+  async hasCopy(): Promise<boolean> {
+    return true
+  }
+
+  record(name: string, digest: string, { entry }: Result): void {
+    if (entry.type === 'file') this.arrived.push([name, digest])
+  }
+
+  release(): boolean {
+    return true
+  }
+
+  setAside({ name }: LocalFile): never {
+    throw new Error(`nothing is set aside in a sandbox, but ${name} was`)
+  }
+}
+
+export function jobOf({ unitId }: ResultUnit): JobId {
+  return parseUnitId(unitId)!.jobId
+}
+
+function readProvenance(file: string): Provenance {
+  const stats = lstatSync(file, { throwIfNoEntry: false })
+  if (!stats?.isFile()) return NO_PROVENANCE
+  try {
+    if (stats.size > PROVENANCE_BYTES_MAX) throw new Error('it is too large')
+    return provenanceShape(JSON.parse(readFileSync(file, 'utf8')), 'provenance')
+  } catch (cause) {
+    throw new RoostError('UNIT_FAILED', `the folder's ${PROVENANCE_NAME} is damaged; submit the job again`, { cause })
+  }
+}

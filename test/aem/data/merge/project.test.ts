@@ -1,0 +1,267 @@
+// @module-tag slow
+import { execFileSync } from 'node:child_process'
+import {
+  appendFileSync,
+  existsSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { beforeEach, describe, expect, test } from 'vitest'
+import { recordBaseline } from '../../../../aem/execution/results/index.ts'
+import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
+import { folderWith, noise } from '../folders/fixture.ts'
+import { treeOf } from '../results/tree.ts'
+import { Project, type Job } from './project.ts'
+
+let project: Project
+
+beforeEach(() => {
+  project = new Project()
+})
+
+const write = (files: Record<string, string | Uint8Array>): string => folderWith(files, project.folder)
+const git = (...words: string[]): unknown =>
+  execFileSync('git', ['-c', 'user.name=a', '-c', 'user.email=a@example.org', ...words], {
+    cwd: project.folder,
+    stdio: 'pipe',
+  })
+const tree = (): object =>
+  Object.fromEntries(Object.entries(treeOf(project.folder)).filter(([name]) => !name.startsWith('.git/')))
+const copyOf = (name: string, { id }: Job): string => `${name}.roost-${id.slice(0, 10)}`
+
+function commit(files: Record<string, string>): void {
+  write(files)
+  if (!existsSync(join(project.folder, '.git'))) git('init', '-qb', 'main')
+  git('add', '-A')
+  git('commit', '-qm', 'change')
+}
+
+async function run(files: Record<string, string>, options: Parameters<Project['submit']>[0] = {}): Promise<Job> {
+  const job = await project.submit(options)
+  folderWith(files, job.sandbox)
+  return job
+}
+
+describe('a file of several chunks', () => {
+  const data = noise(5 * 1024 ** 2)
+
+  test.for(['fixed', 'content-defined'] as const)(
+    'that was sent in %s ones is replaced after a touch',
+    async (chunking) => {
+      write({ data })
+      const job = await project.submit({ chunking })
+      appendFileSync(join(job.sandbox, 'data'), 'more')
+      utimesSync(join(project.folder, 'data'), 1, 1)
+      expect(await project.fetch(job)).toBeUndefined()
+      expect(readFileSync(join(project.folder, 'data')).length).toBe(data.length + 4)
+    },
+  )
+
+  test('is kept after an edit that leaves its size and time alone', async () => {
+    utimesSync(join(write({ data }), 'data'), 1, 1)
+    const job = await run({ data: 'theirs' }, { chunking: 'content-defined' })
+    utimesSync(join(write({ data: noise(data.length, 1) }), 'data'), 1, 1)
+    expect(await project.fetch(job)).toBe('kept both versions of 1 file')
+  })
+})
+
+describe('a file that the job deleted', () => {
+  test('goes if Git has it, or if the job only renamed it', async () => {
+    commit({ tracked: 'one' })
+    write({ renamed: 'two' })
+    const job = await project.submit()
+    rmSync(join(job.sandbox, 'tracked'))
+    renameSync(join(job.sandbox, 'renamed'), join(job.sandbox, 'new'))
+    expect([await project.fetch(job), tree()]).toEqual([undefined, { new: 'two' }])
+  })
+
+  test('is a conflict if it exists only here, until that is forced', async () => {
+    commit({ changed: 'one' })
+    write({ changed: 'uncommitted', untracked: 'two' })
+    const job = await project.submit()
+    for (const name of ['changed', 'untracked']) rmSync(join(job.sandbox, name))
+    expect(await project.fetch(job)).toContain('the job deleted 2 files (changed, untracked)')
+    expect(tree()).toEqual({ changed: 'uncommitted', untracked: 'two' })
+    expect([await project.fetch(job, { force: true }), tree()]).toEqual([undefined, {}])
+    expect(Object.values(treeOf(join(project.stateDir, 'displaced'))).sort()).toEqual(['two', 'uncommitted'])
+  })
+})
+
+describe('results for another branch', () => {
+  let job: Job
+
+  beforeEach(async () => {
+    commit({ result: 'main' })
+    git('switch', '-qc', 'idea')
+    commit({ code: 'idea' })
+    job = await run({ result: 'idea' })
+  })
+
+  test('wait until the user returns to it', async () => {
+    git('switch', '-q', 'main')
+    expect(await project.fetch(job)).toMatch(/ran on branch idea, but the folder is on branch main$/)
+    expect(tree()).toEqual({ result: 'main' })
+    git('switch', '-q', 'idea')
+    expect([await project.fetch(job), tree()]).toEqual([undefined, { code: 'idea', result: 'idea' }])
+  })
+
+  test.for([
+    ['a new commit', ['commit', '-qm', 'next', '--allow-empty']],
+    ['a new branch at the same commit', ['switch', '-qc', 'other']],
+    ['a new name for the branch', ['branch', '-m', 'other']],
+  ] as const)('do not wait after %s', async ([, words]) => {
+    git(...words)
+    expect(await project.fetch(job)).toBeUndefined()
+  })
+})
+
+describe('a file that was fetched from a running job', () => {
+  async function look(files: Record<string, string>): Promise<Job> {
+    const job = Object.assign(await run(files), { hasEnded: false })
+    await project.fetch(job)
+    return Object.assign(job, { hasEnded: true })
+  }
+
+  test('is not sent on, unless it is named or edited', async () => {
+    await look({ rows: 'half', named: 'half', edited: 'half' })
+    write({ edited: 'mine' })
+    expect(treeOf((await project.submit({ named: ['named'] })).sandbox)).toEqual({ named: 'half', edited: 'mine' })
+    expect(project.notes.at(-1)).toMatch(/^not sent \(fetched while job \w+ ran\): rows;/)
+  })
+
+  test("stops the next submission if it is the user's own, unless that waits for the job", async () => {
+    write({ table: 'start' })
+    const job = await look({ table: 'half' })
+    folderWith({ table: 'whole' }, job.sandbox)
+    await expect(project.submit()).rejects.toThrow('may be half written')
+    expect(treeOf((await project.submit({ after: [job] })).sandbox)).toEqual({ table: 'whole' })
+    await project.fetch(job)
+    expect(treeOf((await project.submit()).sandbox)).toEqual({ table: 'whole' })
+  })
+})
+
+describe('a later job', () => {
+  test('gets the edits, deletions and renames of fetched results, and the results that were not sent', async () => {
+    write({ '.roostignore': 'large' })
+    const first = await run({ edited: 'a', deleted: 'a', renamed: 'a', large: 'a', 'out/x': 'a' })
+    await project.fetch(first)
+    write({ edited: 'mine' })
+    for (const name of ['deleted', 'out']) rmSync(join(project.folder, name), { recursive: true })
+    renameSync(join(project.folder, 'renamed'), join(project.folder, 'best'))
+    const { sandbox, warnings } = await project.submit({ after: [first] })
+    expect(treeOf(sandbox)).toEqual({ '.roostignore': 'large', edited: 'mine', best: 'a', large: 'a' })
+    expect([existsSync(join(sandbox, 'out')), warnings]).toEqual([false, []])
+  })
+
+  test("takes another job's results and deletions for no edits", async () => {
+    const first = await run({ model: 'first', table: 'first' })
+    await project.fetch(first)
+    const other = await run({ model: 'other' })
+    rmSync(join(other.sandbox, 'table'))
+    await project.fetch(other)
+    expect(treeOf((await project.submit({ after: [first] })).sandbox)).toEqual({ model: 'first', table: 'first' })
+  })
+
+  test('reads nothing from a job whose results are all in the folder, but gets the links that were left out', async () => {
+    const [whole, linked] = [await run({ table: 'a' }), await project.submit()]
+    symlinkSync('/usr/bin/env', join(linked.sandbox, 'link'))
+    for (const job of [linked, whole]) await project.fetch(job)
+    expect(readlinkSync(join((await project.submit({ after: [linked] })).sandbox, 'link'))).toBe('/usr/bin/env')
+    project.forget(whole)
+    const { sandbox, warnings } = await project.submit({ after: [whole] })
+    expect([treeOf(sandbox), warnings]).toEqual([{ table: 'a' }, []])
+  })
+
+  test("takes a stored folder's results for no edits if it starts from a rerun of their job", async () => {
+    const first = await run({ table: 'first' })
+    await project.fetch(first)
+    const rerun = await project.submit()
+    rmSync(join(rerun.sandbox, 'table'))
+    await recordBaseline(UnitDirectory.ofSandbox(rerun.sandbox))
+    folderWith({ table: 'rerun' }, rerun.sandbox)
+    expect(treeOf((await project.submit({ after: [first], startsFrom: [rerun] })).sandbox)).toEqual({ table: 'rerun' })
+  })
+
+  test('keeps an edit that conflicts, and says so', async () => {
+    write({ source: 'start' })
+    const first = await run({ source: 'tidy' })
+    write({ source: 'mine' })
+    const { sandbox, warnings } = await project.submit({ after: [first] })
+    expect(treeOf(sandbox)).toEqual({ source: 'mine' })
+    expect(warnings).toEqual([`job ${first.id}: wrote "source", but this job gets your own version`])
+  })
+
+  test('follows a chain of rewrites, whichever part of it was fetched', async () => {
+    const first = await run({ state: 'one' })
+    const second = await run({ state: 'two' }, { after: [first] })
+    for (const job of [undefined, first, second]) {
+      if (job) expect(await project.fetch(job)).toBeUndefined()
+      expect(treeOf((await project.submit({ after: [second] })).sandbox)).toEqual({ state: 'two' })
+    }
+  })
+
+  test('fails after parallel writes, until the user has settled them', async () => {
+    const after = [await run({ table: 'one' }), await run({ table: 'two' })]
+    for (const job of [undefined, after[1], after[0]]) {
+      if (job) await project.fetch(job)
+      await expect(project.submit({ after })).rejects.toThrow('wrote different contents to "table" in parallel')
+    }
+    rmSync(join(project.folder, copyOf('table', after[0]!)))
+    expect(treeOf((await project.submit({ after })).sandbox)).toEqual({ table: 'two' })
+  })
+})
+
+describe('a directory that both sides created', () => {
+  const resultsOf = (rate: string) => ({
+    'runs/0/rate': rate,
+    [`runs/0/deep/${rate}.pt`]: rate,
+    [`logs/${rate}`]: rate,
+  })
+
+  test('stays whole for each element, in the folder and in a later job', async () => {
+    const sweep = await project.submit({ elementsCount: 2 })
+    for (const [at, rate] of ['a', 'b'].entries()) folderWith(resultsOf(rate), sweep.sandboxes[at])
+    const next = await project.submit({ after: [sweep] })
+    expect(await project.fetch(sweep)).toBe('units wrote different contents to 1 file (runs/0)')
+    const whole = {
+      ...resultsOf('a'),
+      'logs/b': 'b',
+      'runs/0.roost-element-2/rate': 'b',
+      'runs/0.roost-element-2/deep/b.pt': 'b',
+    }
+    expect([tree(), treeOf(next.sandbox)]).toEqual([whole, whole])
+  })
+
+  test('stays whole for each of two parallel jobs', async () => {
+    const [one, other] = [await run(resultsOf('a')), await run(resultsOf('b'))]
+    await project.fetch(one)
+    expect(await project.fetch(other)).toContain('kept both versions')
+    const root = copyOf('runs/0', other)
+    expect(tree()).toEqual({ ...resultsOf('a'), 'logs/b': 'b', [`${root}/rate`]: 'b', [`${root}/deep/b.pt`]: 'b' })
+    expect(project.notes.filter((note) => note.includes('ran in parallel'))).toHaveLength(1)
+  })
+})
+
+describe('a database to whose log the job has added', () => {
+  const db = 'SQLite format 3\0'
+
+  test('merges if the main file was only touched', async () => {
+    write({ db })
+    const job = await run({ 'db-wal': 'theirs' })
+    utimesSync(join(project.folder, 'db'), 2e9, 2e9)
+    expect([await project.fetch(job), tree()]).toEqual([undefined, { db, 'db-wal': 'theirs' }])
+  })
+
+  test('is kept apart, with its main file, if that has changed here', async () => {
+    write({ db })
+    const job = await run({ 'db-wal': 'theirs' })
+    utimesSync(join(write({ db: `${db}mine` }), 'db'), 1, 1)
+    expect(await project.fetch(job)).toContain('kept both versions')
+    expect(tree()).toEqual({ db: `${db}mine`, [copyOf('db', job)]: db, [`${copyOf('db', job)}-wal`]: 'theirs' })
+  })
+})
