@@ -64,6 +64,12 @@ describe.each(isolators.filter((one) => !one.containersProblem))('in a $name con
     expect(stderr).toContain('were killed')
   })
 
+  test('is told of the files that it leaves in HOME and /tmp', async () => {
+    const folder = { here: true, directory: '/tmp/project' }
+    const { stderr } = await see('echo a >~/model; echo b >/var/tmp/state; echo c >result', { folder })
+    expect(stderr).toContain('not fetched: ~/model, /tmp/state\n')
+  })
+
   test("sees its image and none of the host's files", async () => {
     const { stdout } = await see(`cat /etc/os-release; echo /*; ls /usr/bin /home /root ${place} 2>/dev/null`)
     expect(stdout).toBe('little\n/bin /dev /etc /lib /lib64 /proc /sys /tmp /var\n')

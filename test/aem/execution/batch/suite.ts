@@ -2,7 +2,7 @@ import { hash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { BATCH_SYSTEMS } from '../../../../aem/execution/index.ts'
+import { BATCH_SYSTEMS, SandboxResults } from '../../../../aem/execution/index.ts'
 import { elementIdOf, unitIdOf, SECRETS_INPUT, type UnitOrder } from '../../../../aem/protocol/index.ts'
 import { until } from '../../../support/machine.ts'
 import type { TestCluster } from '../../../support/test-cluster.ts'
@@ -52,6 +52,14 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     expect(await runInBatch(started, order)).toEqual({ kind: 'exited', code: 7 })
     const { work } = started.launcher.directoryOf(order.unitId)
     expect(stdoutOf(started, order)).toBe(`it's red ${order.unitId} ${batchNameOf(order)}\n${work}\n`)
+  })
+
+  test('keep what they leave in HOME and $TMPDIR', async () => {
+    const started = await startBatchLauncher(system)
+    const order = orderFor('echo a >~/model; echo b >"$TMPDIR/state"', { folder: { here: true } })
+    await runInBatch(started, order)
+    const entries = await new SandboxResults(order, started.launcher.directoryOf(order.unitId)).entries()
+    expect([...entries].map(({ name }) => name)).toEqual(['/tmp/state', '/~/model'])
   })
 
   test('get their secrets, which are in no script or file while they are queued', async () => {
