@@ -27,6 +27,8 @@ const TMP_CACHES =
 const PROFILES = /^\/~\/\.(bashrc|(bash_)?profile)$/
 /** Starts the names of roost's own files in `tmp`, such as the Kerberos ticket. */
 const OWN_PREFIX = `${TMP_ROOT}/.roost-`
+/** The code cache and the state of a `roost` command in the job. */
+const CLIENT_FILES = /^\/tmp\/roost-(code-\d+|\w+\.\d+\.\d+)$/
 /** The files that the launcher of a batch script may write to `$TMPDIR`. */
 const HOST_FILES = ['pe_hostfile', 'machines', 'nodes']
 
@@ -122,11 +124,13 @@ function mayBeCredential(file: string): boolean {
   }
 }
 
-/** Returns whether roost wrote an entry. A job could have replaced those of its launcher, so these can be named. */
+/** Returns whether roost wrote an entry. A job could have used the names that are not hidden, so these can be named. */
 function isOwn({ run }: UnitOrder, name: string, selector?: Names): boolean {
   if (name.startsWith(OWN_PREFIX)) return true
   const file = name.slice(TMP_ROOT.length + 1)
-  if (!name.startsWith(`${TMP_ROOT}/`) || !isLauncher(run) || selector?.names(name)) return false
+  if (!name.startsWith(`${TMP_ROOT}/`) || selector?.names(name)) return false
+  if (CLIENT_FILES.test(name)) return true
+  if (!isLauncher(run)) return false
   return file === run[3] || (HOST_FILES.includes(file) && run[2]!.includes(`"$TMPDIR/${file}"`))
 }
 

@@ -56,7 +56,15 @@ test('caches and credentials are fetched only by name, and are not backed up', a
 
 test("roost's own files are not listed, and nothing outside the scratch files can be read", async () => {
   const run = ['/bin/sh', '-c', 'printf %s "$1" >"$TMPDIR/$0"', 'script', 'true']
-  const tmp = { '.roost-krb5cc': 'ticket', '.roost-spool/a': 'a', '.home/.bashrc': '', script: 'true', nodes: 'own' }
+  const tmp = {
+    '.roost-krb5cc': 'ticket',
+    '.roost-spool/a': 'a',
+    'roost-code-0/a': 'a',
+    'roost-0mxymbm8af.1.0/last.json': '{}',
+    '.home/.bashrc': '',
+    script: 'true',
+    nodes: 'own',
+  }
   const { results, directory } = unitWith(tmp, {}, { run })
   symlinkSync(directory.path, join(directory.tmp, '.home/.cache'))
   expect(await list(results, { paths: [...ALL.paths, '/tmp/.roost-krb5cc'] })).toEqual(['file /tmp/nodes'])

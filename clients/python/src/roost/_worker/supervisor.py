@@ -168,7 +168,7 @@ def _start_runner() -> tuple[subprocess.Popen[bytes], Channel]:
 def _relay_imports(client: Channel, local_packages: list[str]) -> SimpleQueue[Channel]:
     """Forwards the imports of runners and their children. Returns their connections, in the order of the replies."""
     waiting: SimpleQueue[Channel] = SimpleQueue()
-    private = tempfile.mkdtemp()
+    private = tempfile.mkdtemp(prefix=".roost-")
     paths = {"socket": f"{private}/socket", "copies": f"{private}/copies", "directory": os.getcwd()}
     os.environ[IMPORTS_VARIABLE] = json.dumps({**paths, "local_packages": local_packages})
     listener = socket.socket(socket.AF_UNIX)
