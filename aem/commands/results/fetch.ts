@@ -134,6 +134,7 @@ export async function fetchResults(
     force,
     umask,
     hasBases: job.updates,
+    inspectedCountMax: listing.entries.length + 1,
     suffix: isMerged || updates ? suffixOf(plan.id) : undefined,
     followsLinks: !isMerged && selection?.outputs !== undefined,
   })

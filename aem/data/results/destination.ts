@@ -11,7 +11,7 @@ import { inspectFile, linkDigest, type LocalFile } from './local-file.ts'
 /** Results are always readable by their owner, and never writable by everyone. */
 const safeMode = (mode: number): number => (mode & 0o775) | 0o400
 const NAME_BYTES_MAX = 255
-/** How many inspected files are remembered. A merge looks at each up to three times. */
+/** How many inspected files a daemon can afford to remember. A merge looks at each up to three times. */
 const INSPECTED_COUNT_MAX = 10_000
 
 /**
@@ -43,6 +43,8 @@ export interface DestinationOptions {
   readonly force?: boolean | undefined
   /** The umask for new directories, if this process writes for another. */
   readonly umask?: number | undefined
+  /** How many files are read only once. Default: `INSPECTED_COUNT_MAX`. */
+  readonly inspectedCountMax?: number
 }
 
 export interface Placement {
@@ -67,13 +69,12 @@ export class Destination {
   readonly #options: DestinationOptions
   /** The directories that are known to exist, each with its actual name. */
   readonly #directories = new Map<string, string>()
-  readonly #inspected = new BoundedMap<string, { readonly local: LocalFile; readonly base: Base | undefined }>(
-    INSPECTED_COUNT_MAX,
-  )
+  readonly #inspected: BoundedMap<string, { readonly local: LocalFile; readonly base: Base | undefined }>
 
   constructor(root: string, options: DestinationOptions) {
     this.root = root
     this.#options = options
+    this.#inspected = new BoundedMap(options.inspectedCountMax ?? INSPECTED_COUNT_MAX)
   }
 
   static forReading(root: string): Destination {
