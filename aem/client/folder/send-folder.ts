@@ -1,6 +1,6 @@
 import { existsSync, realpathSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { encode } from 'cborg'
 import type { Output } from '../../../overlay/contract/index.ts'
 import { asRoostError, free, RoostError } from '../../../overlay/index.ts'
@@ -197,7 +197,8 @@ class Upload {
     output?.progress(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${newContent} new)`)
     reportOmissions(output, this.#job, selection, local.growing)
     suggestOwnInput(output, this.#job, selection)
-    journal?.recordUpload(snapshot.sha256, { readAtMs, head })
+    const outside = this.#inputs.filter(({ name, file }) => resolve(file) !== resolve(this.#job.directory, name))
+    journal?.recordUpload(snapshot.sha256, { readAtMs, head, outside: outside.map(({ name }) => name) })
     this.#job.onDigest?.(contentDigestOf(this.#job, local.entries, journal))
     return snapshot
   }

@@ -16,6 +16,7 @@ import { findJob, itemFileOf, requestJson, shortId, type Submittable } from '../
 import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
 import { ownPlan } from './plan.ts'
+import { requireSameBranch } from './submit-directory.ts'
 
 /** How many jobs with a singleton's name are checked for its folder. */
 const NAMESAKES_COUNT_MAX = 10
@@ -51,6 +52,9 @@ export async function withEarlierResults(
       context.output.progress(`${name} will not see the files of job ${shortId(id)}, which ${why}`, 'warning')
       continue
     }
+    const advice = `return there, or first take its results here with \`roost get ${shortId(id)} --force\``
+    if (!pipeline?.includes(id) && !new Journal(context.stateDir, directory).hasFetched(id))
+      requireSameBranch(context, plan, directory, advice)
     const isPaired = on === 'corresponding' && array !== undefined && plan.isArray
     for (const earlier of plan.after ?? []) results.add(isPaired ? earlier : earlierJobFor(earlier))
     results.add(isPaired ? plan.id + SAME_ELEMENT : plan.id)

@@ -4,6 +4,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { barText, ProgressLine } from '../../../lib/terminal/index.ts'
 import { diskError } from '../../data/disk/index.ts'
+import { parentOf } from '../../data/folders/index.ts'
 import { Merge, UserFolder, type FetchedJob } from '../../data/merge/index.ts'
 import { earlierJobFor, parseElementId, submittedIdOf } from '../../protocol/index.ts'
 import {
@@ -128,7 +129,7 @@ export async function fetchResults(
   const journal = new Journal(context.stateDir, to)
   const displacedFiles = new DisplacedFiles(context.stateDir)
   displacedFiles.expire()
-  const job = { ...jobOf(context, plan), repeatedElements, updates: plan.folder !== undefined || updates }
+  const job = { ...jobOf(context, plan, journal), repeatedElements, updates: plan.folder !== undefined || updates }
   const folder = new UserFolder(journal, job, listing.entries, { displacedFiles, suffixOf })
   const merging = new Merge(to, folder, {
     force,
@@ -206,15 +207,21 @@ function parentsOf({ id, after = [] }: ResultPlan): string[] {
   return after.map((job) => earlierJobFor(job, parseElementId(id)?.element))
 }
 
-function jobOf(context: CommandContext, plan: ResultPlan): Omit<FetchedJob, 'updates'> {
+function jobOf(context: CommandContext, plan: ResultPlan, journal: Journal): Omit<FetchedJob, 'updates'> {
   const { id, units, folder, submittedAtMs } = plan
   const repeated = new Map<string, boolean>()
+  const upload = uploadFor(context.stateDir, plan)
+  const hasAllBases =
+    isSubmitDirectory(context, plan, journal.directory) && parentsOf(plan).every((job) => journal.hasFetched(job))
+  const outside = new Set(upload?.outside)
+  const isOutside = (name: string): boolean => name !== '' && (outside.has(name) || isOutside(parentOf(name)))
   const unrecorded = { knownUntil: folder ? 0 : Infinity, readAtMs: submittedAtMs }
   return {
     id,
     units,
     after: parentsOf(plan),
-    upload: uploadFor(context.stateDir, plan) ?? unrecorded,
+    upload: upload ?? unrecorded,
+    wasSentFromHere: upload && hasAllBases ? (name) => !isOutside(name) : undefined,
     repeats(job) {
       if (!repeated.has(job)) repeated.set(job, rerunsOf(context, submittedIdOf(job)).includes(submittedIdOf(id)))
       return repeated.get(job)!

@@ -31,6 +31,7 @@ export class FetchReport {
   readonly #contested = new Map<string, string>()
   readonly #output: Output
   readonly #printsPaths: boolean
+  readonly #deletedHere = new Set<string>()
   /** The groups of the merge that was added last. */
   #diverted: Merge['diverted'] | undefined
   #warningsCount = 0
@@ -102,7 +103,8 @@ export class FetchReport {
   addMerge({ removed, conflicts, diverted }: Merge, folder: UserFolder, to: string, displacedTo = ''): void {
     const { kept, displaced } = folder
     this.#diverted = diverted
-    for (const [name, { origin }] of conflicts) {
+    for (const [name, { origin, local }] of conflicts) {
+      if (!local) this.#deletedHere.add(name)
       const job = origin === 'parallel' ? folder.writerOf(name) : undefined
       if (job) this.#contested.set(diverted.rootOf(name) ?? name, job)
     }
@@ -171,8 +173,10 @@ export class FetchReport {
       const keptAs = placement.name.slice(0, placement.name.length - (name.length - root.length))
       const other = this.#contested.get(root)
       const reason = other
-        ? `was also written by job ${shortId(other)}, which ran in parallel`
-        : conflictReason(root, keptAs, entry.base)
+        ? `was also written by job ${shortId(other)}, whose results this job did not get`
+        : this.#deletedHere.has(root)
+          ? 'was deleted here while the job changed it'
+          : conflictReason(root, keptAs, entry.base)
       if (isKept) this.#warn(`${local} ${reason}; the job's version is ${join(to, keptAs)}`)
       else {
         if (conflicts.length > 1) this.#warn(`${local} already exists`)

@@ -88,7 +88,7 @@ export async function fetchScratch(
       original.read({ ...request, files: files.map((file) => ({ ...file, name: originalNames.get(file.name)! })) }),
   }
   const selection = paths.length > 0 ? { paths: paths.map(shownNameOf) } : {}
-  await fetchResults(context, plan, { ...options, merge: true, selection, source }, report)
+  await fetchResults(context, plan, { ...options, merge: true, updates: true, selection, source }, report)
   if ([...unmatched].some((path) => isWithin(path, TMP_ROOT))) context.output.progress(UNISOLATED_NOTE)
 }
 

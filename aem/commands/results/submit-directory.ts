@@ -54,8 +54,10 @@ export function uploadFor(stateDir: string | undefined, { folder }: ResultPlan):
  * Throws `CONFLICT` if a job's folder has moved on to another Git branch. A branch that was renamed or deleted cannot be
  * returned to, and a new one at the same commit has the same files.
  */
-export function requireSameBranch(context: Context, plan: ResultPlan, path: string): void {
-  const sent = isSubmitDirectory(context, plan, path) ? uploadFor(context.stateDir, plan)?.head : undefined
+export function requireSameBranch(context: Context, plan: ResultPlan, path: string, advice?: string): void {
+  // The current directory stands in for a folder that is gone, such as a worktree.
+  const standsIn = path === '.' && !existsSync(plan.folder?.directory ?? '')
+  const sent = standsIn || isSubmitDirectory(context, plan, path) ? uploadFor(context.stateDir, plan)?.head : undefined
   if (!sent) return
   const repository = repositoryOf(realpathSync.native(path))
   const now = repository.readHead()
@@ -67,7 +69,7 @@ export function requireSameBranch(context: Context, plan: ResultPlan, path: stri
     'CONFLICT',
     `job ${shortId(plan.id)} ran on ${nameOf(sent)}, but the folder is on ${nameOf(now)}`,
     {
-      hint: `return there and run \`${command}\`, or add --to DIRECTORY, or --force to take its results here`,
+      hint: advice ?? `return there and run \`${command}\`, or add --to DIRECTORY, or --force to take its results here`,
     },
   )
 }

@@ -46,10 +46,12 @@ export class DivertedGroups {
   }
 }
 
-/** Finds the directories that several units created and wrote different files in. The first of them keeps the name. */
-export class CreatedDirectories {
+/** Finds the groups in which the units of one job wrote different files. The first unit keeps the names. */
+export class UnitGroups {
   readonly #created = new Set<string>()
   readonly #diverted = new Map<string, DivertedGroups>()
+  /** The files that several units wrote: the first of these, and those whose contents differ from its. */
+  readonly #shared = new Map<string, { readonly first: ResultUnit; readonly differing: Set<ResultUnit> }>()
   #first: ListedEntry | undefined
 
   /** Takes the next entry, in the order of names and then of units. */
@@ -59,19 +61,34 @@ export class CreatedDirectories {
     if (entry.type !== 'file' && entry.type !== 'link') return
     const first = this.#first?.entry.name === entry.name ? this.#first : listed
     this.#first = first
-    const root = parentOf(entry.name)
-    if (digestOf(first.entry) === digestOf(entry) || !this.has(first.unit, root) || !this.has(unit, root)) return
-    const groups = this.#diverted.get(unit.unitId) ?? new DivertedGroups()
-    groups.add({ kind: 'directory', root })
-    this.#diverted.set(unit.unitId, groups)
+    const differs = digestOf(first.entry) !== digestOf(entry)
+    const [parent, main] = [parentOf(entry.name), mainFileOf(entry.name)]
+    if (differs && this.hasCreated(first.unit, parent) && this.hasCreated(unit, parent))
+      this.#divert(unit, { kind: 'directory', root: parent })
+    if (first !== listed) {
+      const shared = this.#shared.get(entry.name) ?? { first: first.unit, differing: new Set() }
+      if (differs) shared.differing.add(unit)
+      this.#shared.set(entry.name, shared)
+    }
+    // A log may keep its name only beside the main file that it was written for.
+    const database = main === entry.name ? undefined : this.#shared.get(main)
+    if (!database || database.first === unit) return
+    if (differs || first.unit !== database.first || database.differing.has(unit))
+      this.#divert(unit, { kind: 'database', root: main })
+  }
+
+  #divert({ unitId }: ResultUnit, group: Group): void {
+    const groups = this.#diverted.get(unitId) ?? new DivertedGroups()
+    groups.add(group)
+    this.#diverted.set(unitId, groups)
   }
 
   /** Returns whether a unit has created a directory, as far as the entries so far show. */
-  has(unit: ResultUnit, directory: string): boolean {
+  hasCreated(unit: ResultUnit, directory: string): boolean {
     return this.#created.has(keyOf(unit, directory))
   }
 
-  /** Returns the directory that a result must stay in, under its unit's own name for it. */
+  /** Returns the root of the group that a result belongs to, if its unit needs another name for that. */
   variantRootOf({ entry, unit }: ListedEntry): string | undefined {
     return this.#diverted.get(unit.unitId)?.rootOf(entry.name)
   }

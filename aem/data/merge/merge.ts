@@ -14,7 +14,7 @@ import {
   type ResultSource,
   type ResultUnit,
 } from '../results/index.ts'
-import { CreatedDirectories, DivertedGroups, partsOfDatabase, repositoryOf } from './groups.ts'
+import { UnitGroups, DivertedGroups, partsOfDatabase, repositoryOf } from './groups.ts'
 import { decide, decideAsOne, type Action, type Origin, type PathState } from './rules.ts'
 
 /** Stands for contents that equal no others. */
@@ -22,7 +22,9 @@ const [UNKNOWN_BASE, UNKNOWN_RESULT] = ['unknown base', 'unknown result']
 
 /** The tree that receives results: what is known about its files, and what it does with those that give way. */
 export interface Tree {
-  /** Without `local`, `newer` means that the tree has had this result, whatever is at its path now. */
+  /** Returns whether the tree has moved on from a unit's result, whatever is at its path now. */
+  isPast(name: string, unit: ResultUnit): boolean
+  /** Returns who wrote a file or, without `local`, why there is none. */
   originOf(name: string, local: LocalFile | undefined, unit: ResultUnit): Origin
   /** Returns whether a file's contents exist elsewhere too. */
   hasCopy(local: LocalFile): Promise<boolean>
@@ -45,7 +47,8 @@ export interface MergeOptions extends Omit<DestinationOptions, 'policy'> {
 
 export interface Conflict {
   readonly origin: Origin
-  readonly local: LocalFile
+  /** Undefined if it was deleted here. */
+  readonly local: LocalFile | undefined
   readonly unit: ResultUnit
 }
 
@@ -64,7 +67,7 @@ export class Merge {
   readonly undeleted = new Set<string>()
   readonly #tree: Tree
   readonly #options: MergeOptions
-  readonly #directories = new CreatedDirectories()
+  readonly #unitGroups = new UnitGroups()
   readonly #units = new WeakMap<ResultEntry, ResultUnit>()
   /** The names that belong to other elements of the array. */
   readonly #taken = new Set<string>()
@@ -72,7 +75,9 @@ export class Merge {
   readonly #obstructed: Result[] = []
   /** The local journals and logs of each database that the job's version replaces. */
   readonly #oldLogs = new Map<string, readonly LocalFile[]>()
-  /** Those of them whose names the job's own take. */
+  /** The paths that stay as they are, whatever the job has done to them. */
+  readonly #kept = new Set<string>()
+  /** The old logs whose names the job's own take. */
   readonly #rewrittenLogs = new Set<string>()
   /** Whether the units have exited and listed everything. Otherwise a file that is missing may still exist. */
   #isWhole = false
@@ -104,10 +109,10 @@ export class Merge {
     for (const listed of entries) {
       const { entry, unit } = listed
       if (slice.isOver) await slice.next()
-      this.#directories.see(listed)
+      this.#unitGroups.see(listed)
       if (!unit.hasExited || isGap(entry)) isWhole = false
       if (entry.type === 'cache' || entry.type === 'skipped' || this.#isSettled(listed)) continue
-      if (this.#options.suffix === undefined || this.#directories.variantRootOf(listed) !== undefined) continue
+      if (this.#options.suffix === undefined || this.#unitGroups.variantRootOf(listed) !== undefined) continue
       // The download reports a path that cannot be read, and does not replace it.
       const local = await this.#planPath(listed).catch(() => undefined)
       const isPart = local?.isDatabase || mainFileOf(entry.name) !== entry.name
@@ -140,7 +145,7 @@ export class Merge {
     const wanted = entries.filter((listed) => !this.#isSettled(listed) && !isDropped(listed))
     for (const { entry, unit } of wanted) this.#units.set(entry, unit)
     const variantRootOf = (listed: ListedEntry): string | undefined =>
-      this.#directories.variantRootOf(listed) ?? (this.#taken.has(listed.entry.name) ? listed.entry.name : undefined)
+      this.#unitGroups.variantRootOf(listed) ?? (this.#taken.has(listed.entry.name) ? listed.entry.name : undefined)
     return download(source, wanted, this.destination, { ...options, ...(!options.directoryOf && { variantRootOf }) })
   }
 
@@ -167,13 +172,14 @@ export class Merge {
   }
 
   #isSettled({ entry, unit }: Result): boolean {
-    return this.#tree.originOf(entry.name, undefined, unit) === 'newer'
+    return this.#kept.has(entry.name) || (!this.#options.force && this.#tree.isPast(entry.name, unit))
   }
 
   async #planPath(listed: Result): Promise<LocalFile | undefined> {
     const { entry, unit } = listed
     const { name, type } = entry
     const stats = this.destination.statsOf(name)
+    if (!stats && (type === 'file' || type === 'link')) this.#planAbsent(listed)
     if (!stats || type === 'deleted') return undefined
     if (stats.isDirectory() !== (type === 'directory')) this.#obstructed.push(listed)
     if (stats.isDirectory() || type === 'directory') return undefined
@@ -184,10 +190,23 @@ export class Merge {
     const { origin } = state
     if (origin === 'sibling') this.#taken.add(name)
     else if (!this.conflicts.has(name)) this.conflicts.set(name, { origin, local, unit })
-    const isNew = origin === 'parallel' && this.#directories.has(unit, parentOf(name))
+    const isNew = origin === 'parallel' && this.#unitGroups.hasCreated(unit, parentOf(name))
     const root = repositoryOf(name) ?? (isNew ? parentOf(name) : undefined)
     if (root !== undefined) this.diverted.add({ kind: 'directory', root })
     return local
+  }
+
+  /** Plans a result whose name is free, which the user may have meant it to be. */
+  #planAbsent(listed: Result): void {
+    const { entry, unit } = listed
+    // A log comes and goes with its database, and a base without contents came from elsewhere.
+    const wasSent = (entry.base?.content ?? entry.base?.target) !== undefined && mainFileOf(entry.name) === entry.name
+    if (!wasSent || this.#options.force) return
+    const state = this.#stateOf(undefined, listed, digestOf(entry) ?? UNKNOWN_RESULT)
+    if (decide(state) !== 'conflict') return
+    this.conflicts.set(entry.name, { origin: state.origin, local: undefined, unit })
+    // If it is a database, its logs must follow it.
+    this.diverted.add({ kind: 'database', root: entry.name })
   }
 
   async #planDatabase(main: string, results: ReadonlyMap<string, Result>): Promise<void> {
@@ -214,7 +233,8 @@ export class Merge {
       for (const { name } of logs) this.conflicts.delete(name)
       for (const name of rewritten) this.#rewrittenLogs.add(name)
       this.#oldLogs.set(main, logs)
-    } else if (action === 'conflict') {
+    } else if (parts.some(({ origin }) => origin === 'newer')) for (const name of names) this.#kept.add(name)
+    else if (action === 'conflict') {
       this.conflicts.set(main, { origin: parts[0]!.origin, local: mainFile, unit })
       this.diverted.add({ kind: 'database', root: main })
     }

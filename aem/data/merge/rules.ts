@@ -6,9 +6,9 @@
 
 /** Where the contents of `ours` came from, relative to the results that are being merged. */
 export type Origin =
-  /** The user. */
+  /** The user, who may also have deleted it. */
   | 'user'
-  /** A result that these replace: one that the job built on, or a look at the job while it ran. */
+  /** What these replace: a result that the job built on, a look at the job while it ran, or nothing. */
   | 'superseded'
   /** Whoever wrote or deleted it already had these results. */
   | 'newer'
@@ -36,7 +36,8 @@ export type Action = 'keep' | 'take' | 'set-aside' | 'conflict'
 
 export function decide({ base, ours, theirs, origin, hasCopy = false }: PathState): Action {
   if (ours === theirs || origin === 'newer') return 'keep'
-  if (ours === undefined || origin === 'superseded') return 'take'
+  if (origin === 'superseded') return 'take'
+  if (ours === undefined) return base === undefined || origin !== 'user' ? 'take' : 'conflict'
   // The job rewrote the file as it was.
   if (theirs !== undefined && theirs === base) return 'keep'
   if (origin === 'sibling') return theirs === undefined ? 'keep' : 'conflict'

@@ -33,6 +33,8 @@ export interface FetchedJob {
   readonly after: readonly JobId[]
   /** What was known when its folder was sent. A job without a folder counts as sent after everything that is here. */
   readonly upload: Pick<Upload, 'knownUntil' | 'readAtMs'>
+  /** Returns whether a file that the job started with was in this directory at that time. */
+  readonly wasSentFromHere?: ((name: string) => boolean) | undefined
   /** Returns whether it is a rerun of a job. A rerun of a stored folder has no upload of its own. */
   readonly repeats?: (job: JobId) => boolean
   /** The later jobs that repeat some of its elements. */
@@ -72,6 +74,8 @@ export class UserFolder implements Tree {
   readonly #elements: ReadonlySet<number | undefined>
   /** The attempt that is being fetched, for the job or each of its elements. */
   readonly #attempts = new Map<JobId, number>()
+  /** The fetched jobs that built on this one. */
+  readonly #successors: ReadonlySet<JobId>
   readonly #hasUnfetchedFiles: boolean
   /** The digests of the results that are here. */
   readonly #arrived = new Set<string>()
@@ -88,12 +92,21 @@ export class UserFolder implements Tree {
     this.#elements = new Set(job.units.map(({ unitId }) => elementOf(unitId)))
     for (const { jobId, attempt } of job.units.flatMap(({ unitId }) => parseUnitId(unitId) ?? []))
       this.#attempts.set(jobId, attempt)
+    const successors = journal
+      .jobRecords()
+      .filter(({ after = [] }) => after.some((earlier) => isPartOf(job.id, earlier)))
+    this.#successors = new Set(successors.map((record) => record.job))
     this.#hasUnfetchedFiles = cachesIn(entries).length > 0 || entries.some(({ entry }) => entry.type === 'skipped')
   }
 
+  isPast(name: string): boolean {
+    const known = this.#successors.size > 0 ? this.#journal.recordOf(name) : undefined
+    return known?.isRemoved === true && this.#isFromSuccessor(known)
+  }
+
   originOf(name: string, local: LocalFile | undefined, unit: ResultUnit): Origin {
-    if (!local) return 'user'
     const known = this.#journal.recordOf(name)
+    if (!local) return this.#wasDeletedByUser(name, known) ? 'user' : 'superseded'
     if (known?.digest !== local.digest) return this.#isTorn(local) ? 'superseded' : 'user'
     if (known.isSetAside) return 'user'
     if (this.#isFromSuccessor(known) || this.#isFromRerun(known, unit)) return 'newer'
@@ -122,7 +135,9 @@ export class UserFolder implements Tree {
     const stats = lstatSync(join(this.#journal.directory, name))
     if (stats.isFile()) this.#lastWriteMs = Math.max(this.#lastWriteMs, stats.mtimeMs)
     const isNew = !previous || (previous.digest !== digest && this.#isTorn(previous))
-    const isGenerated = isNew ? !entry.base : known?.isGenerated && known.digest === previous.digest
+    const isGenerated = isNew
+      ? !entry.base || name !== entry.name
+      : known?.isGenerated && known.digest === previous.digest
     const isConflict = name !== entry.name && name.includes(this.#options.suffixOf(this.#job.id))
     this.#journal.add({
       name,
@@ -217,12 +232,22 @@ export class UserFolder implements Tree {
   }
 
   #provisionalRecords(): JournalRecord[] {
-    return this.#journal.provisionalRecords().filter((known) => this.#isOwn(known) || this.#isFromEarlierAttempt(known))
+    const isRepeated = (known: JournalRecord): boolean =>
+      Boolean(this.#job.repeats?.(known.job)) && !this.#isFromOtherElement(known)
+    return this.#journal
+      .provisionalRecords()
+      .filter((known) => this.#isOwn(known) || this.#isFromEarlierAttempt(known) || isRepeated(known))
   }
 
   #entryAt(name: string): ResultEntry | undefined {
     this.#byName ??= new Map(this.#entries.map(({ entry }) => [entry.name, entry]))
     return this.#byName.get(name)
+  }
+
+  /** Deleting a result only makes room for the next, and repeating a fetch asks for the job's files again. */
+  #wasDeletedByUser(name: string, known: JournalRecord | undefined): boolean {
+    if (known && (known.isGenerated || known.isRemoved || this.#isOwn(known))) return false
+    return this.#job.wasSentFromHere?.(name) ?? false
   }
 
   /** Recognises this job's result after a power cut has shortened it. Its record may be lost too. */
@@ -257,7 +282,7 @@ export class UserFolder implements Tree {
   }
 
   #isFromSuccessor({ job }: JournalRecord): boolean {
-    return this.#journal.jobRecordOf(job)?.after?.some((earlier) => isPartOf(this.#job.id, earlier)) ?? false
+    return this.#successors.has(job)
   }
 }
 

@@ -211,10 +211,14 @@ export class Destination {
       const path = join(this.root, name)
       const local = fs.lstatSync(path, OPTIONAL) && (await this.inspect(name, entry.base))
       if (local?.digest === '') continue
+      // A job that has left the mode alone does not undo a chmod here.
+      const ownMode =
+        entry.type === 'file' && entry.base?.mode === entry.mode && local?.stats.isFile() && local.stats.mode
       const decision = local ? policy.decide(local, entry, digest) : 'take'
       if (local?.digest === digest) {
         const isSuperseded = decision === 'take' || decision === 'set-aside'
-        if (isSuperseded && entry.type === 'file' && local.stats.isFile()) setAttributes(path, entry)
+        if (isSuperseded && entry.type === 'file' && local.stats.isFile())
+          setAttributes(path, { ...entry, mode: ownMode || entry.mode })
         policy.record?.(name, digest, entry, local)
         return { name, outcome: 'unchanged' }
       }
@@ -224,6 +228,7 @@ export class Destination {
       if (temporary !== undefined) {
         if (local && decision === 'set-aside') policy.setAside?.(local)
         else if (local) policy.displace?.(local, entry)
+        if (ownMode && (ownMode & 0o777) !== entry.mode) setAttributes(temporary, { ...entry, mode: ownMode })
         fs.renameSync(temporary, path)
         this.#inspected.delete(name)
         policy.record?.(name, digest, entry, local)

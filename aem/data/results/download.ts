@@ -135,15 +135,12 @@ class Downloader implements Download {
     name: string,
     digest: string,
   ): Target<Entry> | undefined {
-    const versions = this.#versions.get(name) ?? new Set()
     const root = this.#options.variantRootOf?.(listed)
-    if (root !== undefined && root !== name)
-      return { ...listed, variantOf: root, name: variantName(name, root, listed.unit) }
-    // The same contents from a repeated element do not count, because they give way to its rerun's.
-    const version = root === undefined ? digest : `variant ${digest}`
-    if (versions.has(version)) return undefined
-    this.#versions.set(name, versions.add(version))
-    const variantOf = root ?? (versions.size > 1 ? name : undefined)
+    if (root !== undefined) return { ...listed, variantOf: root, name: variantName(name, root, listed.unit) }
+    const versions = this.#versions.get(name) ?? new Set()
+    if (versions.has(digest)) return undefined
+    this.#versions.set(name, versions.add(digest))
+    const variantOf = versions.size > 1 ? name : undefined
     return { ...listed, variantOf, name: variantName(name, variantOf, listed.unit) }
   }
 

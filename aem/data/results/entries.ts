@@ -10,6 +10,7 @@ export interface Base {
   readonly mtimeMs: number
   /** See `contentIdOf`. Absent for a file that came neither with the folder nor from an earlier job, and in lists of 0.4. */
   readonly content?: string
+  readonly mode?: number
   /** Set if the input was a symbolic link. */
   readonly target?: string
 }
@@ -75,7 +76,12 @@ const stamp = { bytes: shape.integer(), mtimeMs: shape.real }
 const named = {
   name: text,
   base: shape.optional(
-    shape.record({ ...stamp, content: shape.optional(shape.text(80)), target: shape.optional(text) }),
+    shape.record({
+      ...stamp,
+      content: shape.optional(shape.text(80)),
+      mode: shape.optional(mode),
+      target: shape.optional(text),
+    }),
   ),
   isDeclared: flag,
 }

@@ -59,6 +59,8 @@ export interface Upload {
   readonly readAtMs: number
   /** The directory's own; see `identityOf`. */
   readonly identity?: string | undefined
+  /** The inputs that came from elsewhere, and so are in the snapshot but not in the directory. */
+  readonly outside?: readonly string[] | undefined
   /** What Git had checked out. */
   readonly head?: Head | undefined
 }

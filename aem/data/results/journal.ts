@@ -58,6 +58,10 @@ export class Journal implements EarlierResults {
     return this.#own.records.get(`/${job}`)
   }
 
+  jobRecords(): JournalRecord[] {
+    return [...this.#own.records.values()].filter(({ name, job }) => name === `/${job}`)
+  }
+
   hasFetched(job: JobId): boolean {
     return this.jobRecordOf(job) !== undefined
   }
@@ -127,8 +131,8 @@ export class Journal implements EarlierResults {
   }
 
   /** Notes that a snapshot was taken from the files that have been looked up. */
-  recordUpload(snapshot: string, { readAtMs, head }: Pick<Upload, 'readAtMs' | 'head'>): void {
-    const upload = { knownUntil: this.#latestMs, readAtMs, identity: directoryIdentityOf(this.directory), head }
+  recordUpload(snapshot: string, taken: Omit<Upload, 'knownUntil' | 'identity'>): void {
+    const upload = { ...taken, knownUntil: this.#latestMs, identity: directoryIdentityOf(this.directory) }
     this.add({ name: `/${snapshot}`, job: '', upload })
     this.save()
   }

@@ -240,7 +240,9 @@ function skipped(name: string, reason: string): ResultEntry {
 }
 
 function baseOf(stamp: Stamp): Base {
-  const [bytes, mtimeMs, , , content] = stamp
+  const [bytes, mtimeMs, mode, , content] = stamp
   if (content === undefined) return { bytes, mtimeMs }
-  return isLink(stamp) ? { bytes, mtimeMs, target: content } : { bytes, mtimeMs, content }
+  return isLink(stamp)
+    ? { bytes, mtimeMs, target: content }
+    : { bytes, mtimeMs, content, ...(mode !== 0 && { mode: mode & 0o777 }) }
 }

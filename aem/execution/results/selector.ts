@@ -1,5 +1,5 @@
 import { RoostError } from '../../../overlay/index.ts'
-import { isScratch } from '../../data/disk/index.ts'
+import { isScratch, mainFileOf } from '../../data/disk/index.ts'
 import { byName, sortEntries, type ResultEntry, type Selection } from '../../data/results/index.ts'
 import { Patterns, patternsFault } from '../staging/index.ts'
 
@@ -26,7 +26,18 @@ export class Selector {
   }
 
   /** Returns the requested paths that select an entry, or undefined if it is not selected. */
-  match({ type, name, isDeclared }: ResultEntry): readonly string[] | undefined {
+  match(entry: ResultEntry): readonly string[] | undefined {
+    const [matched, main] = [this.#matchName(entry), mainFileOf(entry.name)]
+    if (matched || main === entry.name || (entry.type !== 'file' && entry.type !== 'deleted')) return matched
+    // A database may lack its last commits without its journal or log.
+    return this.#matchName({ type: 'file', name: main, isDeclared: true }) && []
+  }
+
+  #matchName({
+    type,
+    name,
+    isDeclared,
+  }: Pick<ResultEntry, 'type' | 'name' | 'isDeclared'>): readonly string[] | undefined {
     if (isScratch(name) && (!this.#paths || this.#outputs)) return undefined
     if (this.#outputs)
       return isDeclared && (type === 'skipped' || (type === 'file' && this.#outputs.matches(name))) ? [] : undefined

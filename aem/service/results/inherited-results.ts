@@ -178,8 +178,8 @@ function requireNoParallelWrites({ conflicts }: Merge, tree: InheritedTree): voi
   const parallel = [...conflicts.values()].filter(({ origin }) => origin === 'parallel')
   const [first] = parallel
   if (!first) return
-  const jobs = [tree.writerOf(first.local)!, first.unit].map(jobOf)
-  throw new ParallelWriteError(first.local.name, jobs, parallel.length - 1)
+  const jobs = [tree.writerOf(first.local!)!, first.unit].map(jobOf)
+  throw new ParallelWriteError(first.local!.name, jobs, parallel.length - 1)
 }
 
 /** Downloads entries, and returns warnings. Throws `TRANSFER_FAILED` if a file does not arrive. */

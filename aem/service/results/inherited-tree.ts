@@ -62,7 +62,7 @@ export class InheritedTree implements Tree {
     this.#writers = new Map()
     for (const { entry, unit } of listing) {
       const { name, type } = entry
-      const mayCollide = earlier.length > 0 && type !== 'directory' && this.originOf(name, undefined, unit) !== 'newer'
+      const mayCollide = earlier.length > 0 && type !== 'directory' && !this.isPast(name, unit)
       if (mayCollide && sandbox.statsOf(name)) this.#writers.set(name, [])
       if (slice.isOver) await slice.next()
     }
@@ -73,12 +73,16 @@ export class InheritedTree implements Tree {
       }
   }
 
-  originOf(name: string, local: LocalFile | undefined, unit: ResultUnit): Origin {
+  isPast(name: string, unit: ResultUnit): boolean {
     const run = submittedIdOf(unit.unitId)
-    if (this.#merged.has(run) && !this.#open.has(name)) return 'newer'
+    if (this.#merged.has(run) && !this.#open.has(name)) return true
     const editedAfter = this.#edited.get(name)
-    if (editedAfter !== undefined && this.#runs.indexOf(editedAfter) >= this.#runs.indexOf(run)) return 'newer'
-    if (!local) return 'user'
+    return editedAfter !== undefined && this.#runs.indexOf(editedAfter) >= this.#runs.indexOf(run)
+  }
+
+  originOf(name: string, local: LocalFile | undefined, unit: ResultUnit): Origin {
+    // The file may only have stayed behind. If the user has deleted it, fetching the earlier job reports the conflict.
+    if (!local) return 'superseded'
     const writer = this.writerOf(local)
     if (writer) return relationOf(writer, unit, this.#units, this.#outlines)
     return this.#results.get(name) === local.digest ? 'superseded' : 'user'

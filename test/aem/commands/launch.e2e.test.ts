@@ -338,7 +338,7 @@ test('parallel steps that change one file conflict, until the user merges their 
   const { status, stdout, stderr } = await project.sh('roost submit --wait jobs.yaml')
   const [, b, c, d] = stdout.split('\n')
   expect(status).not.toBe(0)
-  expect(stderr).toMatch(/table was also written by job \w+, which ran in parallel/)
+  expect(stderr).toMatch(/table was also written by job \w+, whose results this job did not get/)
   expect(stderr).toContain(`jobs ${b} and ${c} wrote different contents to "table" in parallel`)
   expect((await project.sh('cat table table.roost-*')).stdout).toBe('a\nb\na\nc\n')
   project.write('table', 'merged\n')

@@ -2,6 +2,8 @@
 import { execFileSync } from 'node:child_process'
 import {
   appendFileSync,
+  chmodSync,
+  statSync,
   existsSync,
   readFileSync,
   readlinkSync,
@@ -12,7 +14,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
-import { recordBaseline } from '../../../../aem/execution/results/index.ts'
+import { recordBaseline, Selector } from '../../../../aem/execution/results/index.ts'
 import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
 import { folderWith, noise } from '../folders/fixture.ts'
 import { treeOf } from '../results/tree.ts'
@@ -90,6 +92,38 @@ describe('a file that the job deleted', () => {
     expect([await project.fetch(job, { force: true }), tree()]).toEqual([undefined, {}])
     expect(Object.values(treeOf(join(project.stateDir, 'displaced'))).sort()).toEqual(['two', 'uncommitted'])
   })
+})
+
+describe('a file that the job changed, and the user', () => {
+  test('has deleted, is a conflict unless it was a result', async () => {
+    write({ own: 'start', other: '' })
+    await project.fetch(await run({ result: 'first' }))
+    const job = await run({ own: 'theirs', result: 'second' })
+    for (const name of ['own', 'result']) rmSync(join(project.folder, name))
+    expect(await project.fetch(job)).toBe('kept both versions of 1 file')
+    expect(tree()).toEqual({ [copyOf('own', job)]: 'theirs', other: '', result: 'second' })
+    const elsewhere = folderWith({})
+    expect([await project.fetch(job, { to: elsewhere }), treeOf(elsewhere)]).toEqual([
+      undefined,
+      { own: 'theirs', result: 'second' },
+    ])
+  })
+
+  test('has made private, stays so', async () => {
+    write({ table: 'start' })
+    const job = await run({ table: 'theirs' })
+    chmodSync(join(project.folder, 'table'), 0o600)
+    for (const _ of [1, 2]) await project.fetch(job)
+    expect([tree(), statSync(join(project.folder, 'table')).mode & 0o777]).toEqual([{ table: 'theirs' }, 0o600])
+  })
+})
+
+test('fetching a job again does not undo what its successor changed or deleted', async () => {
+  const first = await run({ lock: '', x: 'a', db: 'SQLite format 3\0', 'db-wal': 'a' })
+  const second = await run({ x: 'b', db: 'SQLite format 3\0ab' }, { after: [first] })
+  for (const name of ['lock', 'db-wal']) rmSync(join(second.sandbox, name))
+  expect([await project.fetch(second), await project.fetch(first)]).toEqual([undefined, undefined])
+  expect(tree()).toEqual({ x: 'b', db: 'SQLite format 3\0ab' })
 })
 
 describe('results for another branch', () => {
@@ -243,7 +277,7 @@ describe('a directory that both sides created', () => {
     expect(await project.fetch(other)).toContain('kept both versions')
     const root = copyOf('runs/0', other)
     expect(tree()).toEqual({ ...resultsOf('a'), 'logs/b': 'b', [`${root}/rate`]: 'b', [`${root}/deep/b.pt`]: 'b' })
-    expect(project.notes.filter((note) => note.includes('ran in parallel'))).toHaveLength(1)
+    expect(project.notes.filter((note) => note.includes('was also written by'))).toHaveLength(1)
   })
 })
 
@@ -255,6 +289,20 @@ describe('a database to whose log the job has added', () => {
     const job = await run({ 'db-wal': 'theirs' })
     utimesSync(join(project.folder, 'db'), 2e9, 2e9)
     expect([await project.fetch(job), tree()]).toEqual([undefined, { db, 'db-wal': 'theirs' }])
+  })
+
+  test('is selected with its log', () => {
+    const log = { type: 'file', name: 'db-wal', bytes: 1, mode: 0, mtimeMs: 0 } as const
+    const selections = [{ paths: ['db'] }, { outputs: ['db'] }, { paths: ['other'] }]
+    expect(selections.map((selection) => new Selector(selection).match(log))).toEqual([[], [], undefined])
+  })
+
+  test('stays whole for each element', async () => {
+    write({ db })
+    const sweep = await project.submit({ elementsCount: 3 })
+    for (const [at, log] of ['a', 'b', 'a'].entries()) folderWith({ 'db-wal': log }, sweep.sandboxes[at])
+    await project.fetch(sweep)
+    expect(tree()).toEqual({ db, 'db-wal': 'a', 'db.roost-element-2': db, 'db.roost-element-2-wal': 'b' })
   })
 
   test('is kept apart, with its main file, if that has changed here', async () => {
