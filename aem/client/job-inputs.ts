@@ -56,6 +56,8 @@ export interface JobWithInputs {
   readonly contentDigest?: string | undefined
   /** The Git commit of the job's folder. `withFolder` looks it up. */
   readonly commit?: string | undefined
+  /** Set for the rerun of a job that was signed before 0.5, whose command line is for sh. */
+  readonly hasFormerDefaults?: boolean | undefined
   /** The command to check for local files and programs that are not sent. */
   readonly typed?: TypedCommand
   /** Warnings to print before anything is sent. */

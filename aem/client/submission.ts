@@ -180,7 +180,7 @@ export async function signJob(
         volumes: grants.map(({ volume }) => volume),
       })) as unknown as Plain,
     }),
-    format: SUBMISSION_FORMAT,
+    ...(!submittable.hasFormerDefaults && { format: SUBMISSION_FORMAT }),
     description: raw,
     inputs: files.map(({ name, bytes, sha256 }) => ({ name, bytes: bytes.length, sha256 })),
     ...(key !== undefined && { key }),

@@ -132,7 +132,7 @@ export async function planRerun(
       : part.runs.reduce((fields, run) => withContinuation(context, run, fields, { failed, deps }), linked),
   }
   const current = continued.raw === linked ? continued : await withStartLabel(context, continued)
-  const plan = { ...unlinked, raw: current.raw as JobFields }
+  const plan = { ...unlinked, raw: current.raw as JobFields, hasFormerDefaults: past.job.hasFormerDefaults }
   warnAboutDestination(context, past, { failed, plan })
   const { envFrom } = readDescription(plan.raw)
   const isCapturedAgain = envFrom && isInstalledEnvironment(envFrom.file) && overrides.envFrom === undefined

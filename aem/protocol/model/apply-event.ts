@@ -220,7 +220,7 @@ export function leasedViewOf({ array, ...job }: JobView, element: number): JobVi
 }
 
 function firstView(event: JobEvent & { type: 'submitted' }): JobView {
-  const { description, inputs, lineage, loans = [] } = readSubmission(event.body)
+  const { description, inputs, lineage, loans = [], hasFormerDefaults } = readSubmission(event.body)
   const commit = commitOf(event.body)
   const array = parseElementId(event.jobId) ? undefined : description.array
   const held = description.hold && !parseElementId(event.jobId) && { by: event.owner, reason: 'submitted on hold' }
@@ -232,6 +232,7 @@ function firstView(event: JobEvent & { type: 'submitted' }): JobView {
     inputs,
     ...(loans.length > 0 && { hasGrants: true }),
     ...(commit && { commit }),
+    ...(hasFormerDefaults && { hasFormerDefaults }),
     ...(lineage && { lineage }),
     state: 'submitted',
     reason: 'accepted; looking for nodes',

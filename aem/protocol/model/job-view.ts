@@ -36,6 +36,8 @@ export interface JobView extends Resizing {
   readonly hasGrants?: true
   /** The Git commit of the job's folder, with `-dirty` if tracked files differed. */
   readonly commit?: string
+  /** See `UnitOrder`. */
+  readonly hasFormerDefaults?: boolean
   readonly lineage?: Lineage
   readonly state: JobState
   /** A human-readable explanation of the state. */

@@ -74,6 +74,9 @@ export const jobSchema = z
       .partial()
       .optional()
       .openapi({ description: 'What updates have changed; `description` includes it. Visible only to the owner.' }),
+    hasFormerDefaults: z.boolean().optional().openapi({
+      description: 'Set for a job that was submitted before 0.5, and for its reruns. Its command line runs under sh.',
+    }),
     commit: z.string().optional().openapi({
       description: "The folder's Git commit, with `-dirty` if tracked files differed. Visible only to the owner.",
     }),
