@@ -16,7 +16,7 @@ import { findJob, itemFileOf, requestJson, shortId, type Submittable } from '../
 import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
 import { ownPlan } from './plan.ts'
-import { requireSameBranch } from './submit-directory.ts'
+import { isSubmitDirectory, requireSameBranch } from './submit-directory.ts'
 
 /** How many jobs with a singleton's name are checked for its folder. */
 const NAMESAKES_COUNT_MAX = 10
@@ -47,7 +47,7 @@ export async function withEarlierResults(
     const plan = await ownPlan(context, id)
     if (plan?.folder && !plan.hasEnded) running.push(plan)
     if (plan?.folder?.isShared && stage.here !== 'copy') continue
-    if (!plan || on === 'started' || !(await ranInCopyOf(plan, directory))) {
+    if (!plan || on === 'started' || !ranInCopyOf(context, plan, directory)) {
       const why = on === 'started' ? 'may still be running' : 'does not run in a copy of this folder'
       context.output.progress(`${name} will not see the files of job ${shortId(id)}, which ${why}`, 'warning')
       continue
@@ -115,14 +115,14 @@ async function lastNamesake(context: CommandContext, name: string, directory: st
   const { jobs } = await requestJson<JobList>(context, '/jobs?all=true')
   for (const { id } of jobs.filter((job) => job.name === name).slice(0, NAMESAKES_COUNT_MAX)) {
     const plan = await ownPlan(context, id)
-    if (plan && (await ranInCopyOf(plan, directory)))
+    if (plan && ranInCopyOf(context, plan, directory))
       return new Journal(context.stateDir, directory).hasFetched(id) ? [] : [{ job: id, on: 'any' }]
   }
   return []
 }
 
-async function ranInCopyOf({ folder }: ResultPlan, directory: string): Promise<boolean> {
-  return folder?.directory !== undefined && !folder.isShared && (await realPathOf(folder.directory)) === directory
+function ranInCopyOf(context: CommandContext, plan: ResultPlan, directory: string): boolean {
+  return !plan.folder?.isShared && isSubmitDirectory(context, plan, directory)
 }
 
 function realPathOf(path: string): Promise<string> {

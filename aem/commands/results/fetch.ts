@@ -14,6 +14,7 @@ import {
   Journal,
   listForDownload,
   listResults,
+  lockForFetch,
   touchEdits,
   type ResultSource,
   type ResultUnit,
@@ -121,6 +122,8 @@ export async function fetchResults(
   const source = options.source ?? resultSource(context, plan.id)
   const isMerged = plan.folder !== undefined || merge
   const directoryOf = (unit: ResultUnit): string => (isMerged ? '' : unitDirectory(plan, unit))
+  const onWait = (): void => context.output.progress(`waiting for another command that fetches results into ${to}`)
+  using _lock = await lockForFetch(context.stateDir, to, { signal: context.signal, onWait })
   // The files of several units are also compared with each other.
   const [only] = plan.units.length === 1 && !selection ? plan.units : []
   const listing = await (only

@@ -25,7 +25,9 @@ export interface Tree {
   /** Returns whether the tree has moved on from a unit's result, whatever is at its path now. */
   isPast(name: string, unit: ResultUnit): boolean
   /** Returns who wrote a file or, without `local`, why there is none. */
-  originOf(name: string, local: LocalFile | undefined, unit: ResultUnit): Origin
+  originOf(name: string, local: LocalFile | undefined, result: Result): Origin
+  /** Guesses whether the job got a file as it is now. The lists of 0.4 lack the unchanged main file of a database. */
+  looksAsSent(local: LocalFile): boolean
   /** Returns whether a file's contents exist elsewhere too. */
   hasCopy(local: LocalFile): Promise<boolean>
   /** Is called once `name` has a result's contents. `previous` is what had the name before. */
@@ -59,7 +61,7 @@ export interface Conflict {
  */
 export class Merge {
   readonly destination: Destination
-  /** The files that both sides have written. */
+  /** The files that both sides have changed. */
   readonly conflicts = new Map<string, Conflict>()
   readonly diverted = new DivertedGroups()
   readonly removed = new Set<string>()
@@ -226,7 +228,8 @@ export class Merge {
       const theirs = entry.type === 'deleted' ? undefined : (digestOf(entry) ?? UNKNOWN_RESULT)
       if (local && name !== main && local.digest !== theirs) logs.push(local)
       if (name !== main && theirs !== undefined) rewritten.push(name)
-      if (!name.endsWith('-shm')) parts.push(this.#stateOf(counted, { entry, unit }, theirs))
+      const isUnlisted = name === main && !results.has(main) && this.#tree.looksAsSent(mainFile)
+      if (!name.endsWith('-shm') && !isUnlisted) parts.push(this.#stateOf(counted, { entry, unit }, theirs))
     }
     const action = this.#options.force ? 'take' : decideAsOne(parts)
     if (action === 'take') {
@@ -244,7 +247,7 @@ export class Merge {
     const name = local?.name ?? entry.name
     const ours = local?.digest
     const { base } = this.#options.hasBases && name === entry.name ? entry : {}
-    const origin = this.#tree.originOf(name, local, unit)
+    const origin = this.#tree.originOf(name, local, { entry, unit })
     if (!base) return { base: undefined, ours, theirs, origin }
     // A base may be named in another way than a local file, so the destination has compared them.
     return { base: local?.isBase ? ours : (base.content ?? UNKNOWN_BASE), ours, theirs, origin }
@@ -265,7 +268,10 @@ export class Merge {
     if (!local) return
     const state = this.#stateOf(local, listed, undefined)
     const action = decide({ ...state, hasCopy: local.isBase && (await this.#tree.hasCopy(local)) })
-    if (action === 'conflict' && !this.#options.force) this.undeleted.add(name)
+    const isConflict = action === 'conflict' && !this.#options.force
+    if (isConflict && state.origin === 'parallel')
+      this.conflicts.set(name, { origin: 'parallel', local, unit: listed.unit })
+    if (isConflict) this.undeleted.add(name)
     else this.#apply(action === 'conflict' ? 'take' : action, local)
   }
 

@@ -37,7 +37,8 @@ export type Action = 'keep' | 'take' | 'set-aside' | 'conflict'
 export function decide({ base, ours, theirs, origin, hasCopy = false }: PathState): Action {
   if (ours === theirs || origin === 'newer') return 'keep'
   if (origin === 'superseded') return 'take'
-  if (ours === undefined) return base === undefined || origin !== 'user' ? 'take' : 'conflict'
+  if (ours === undefined)
+    return base === undefined || (origin !== 'user' && origin !== 'parallel') ? 'take' : 'conflict'
   // The job rewrote the file as it was.
   if (theirs !== undefined && theirs === base) return 'keep'
   if (origin === 'sibling') return theirs === undefined ? 'keep' : 'conflict'

@@ -104,21 +104,25 @@ export class UserFolder implements Tree {
     return known?.isRemoved === true && this.#isFromSuccessor(known)
   }
 
-  originOf(name: string, local: LocalFile | undefined, unit: ResultUnit): Origin {
+  originOf(name: string, local: LocalFile | undefined, { unit }: Result): Origin {
     const known = this.#journal.recordOf(name)
-    if (!local) return this.#wasDeletedByUser(name, known) ? 'user' : 'superseded'
+    if (!local) return this.#whoDeleted(name, known)
     if (known?.digest !== local.digest) return this.#isTorn(local) ? 'superseded' : 'user'
     if (known.isSetAside) return 'user'
     if (this.#isFromSuccessor(known) || this.#isFromRerun(known, unit)) return 'newer'
     if (this.#isOwn(known)) return 'superseded'
     if (this.#isFromOtherElement(known)) return 'sibling'
-    const { updates, after, upload, repeats } = this.#job
+    const { updates, upload, repeats } = this.#job
     if (!updates) return 'user'
-    if (after.some((earlier) => isPartOf(known.job, earlier))) return 'superseded'
+    if (this.#isFromPredecessor(known)) return 'superseded'
     if (this.#isFromEarlierAttempt(known)) return 'unseen'
     if (known.atMs > upload.knownUntil && !repeats?.(known.job)) return 'parallel'
     // A file that a job has only updated is still the user's, such as a credential that stayed behind this time.
     return known.isGenerated ? 'unseen' : 'user'
+  }
+
+  looksAsSent({ stats }: LocalFile): boolean {
+    return stats.mtimeMs <= this.#job.upload.readAtMs
   }
 
   async hasCopy({ name, digest }: LocalFile): Promise<boolean> {
@@ -245,9 +249,15 @@ export class UserFolder implements Tree {
   }
 
   /** Deleting a result only makes room for the next, and repeating a fetch asks for the job's files again. */
-  #wasDeletedByUser(name: string, known: JournalRecord | undefined): boolean {
-    if (known && (known.isGenerated || known.isRemoved || this.#isOwn(known))) return false
-    return this.#job.wasSentFromHere?.(name) ?? false
+  #whoDeleted(name: string, known: JournalRecord | undefined): Origin {
+    const { wasSentFromHere, upload } = this.#job
+    if (!wasSentFromHere?.(name) || (known && (known.isGenerated || this.#isOwn(known)))) return 'superseded'
+    if (!known?.isRemoved) return 'user'
+    return known.atMs > upload.knownUntil && !this.#isFromPredecessor(known) ? 'parallel' : 'superseded'
+  }
+
+  #isFromPredecessor({ job }: JournalRecord): boolean {
+    return this.#job.after.some((earlier) => isPartOf(job, earlier))
   }
 
   /** Recognises this job's result after a power cut has shortened it. Its record may be lost too. */

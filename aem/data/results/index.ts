@@ -21,6 +21,7 @@ export {
 } from './entries.ts'
 export { byName, EntryList, jsonPieces, sortEntries, type ResultEntries } from './entry-list.ts'
 export { readRange, sha256Of } from './file-io.ts'
+export { lockForFetch } from './fetch-lock.ts'
 export { FilePrefix } from './file-prefix.ts'
 export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'
 export { Journal, uploadOf } from './journal.ts'

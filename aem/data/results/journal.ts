@@ -189,6 +189,6 @@ export function uploadOf(stateDir: string | undefined, directory: string, snapsh
   return recordAt(stateDir, realPathOf(directory), `/${snapshot}`)?.upload
 }
 
-function realPathOf(directory: string): string {
+export function realPathOf(directory: string): string {
   return ignoringErrors(() => realpathSync(directory)) ?? resolve(directory)
 }

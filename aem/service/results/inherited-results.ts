@@ -65,7 +65,7 @@ export async function inheritResults(
   const submission = Buffer.from(encodeStatement(order.statement!)).toString('base64')
   const jobIds = (order.earlierJobs ?? []).map((reference) => earlierJobFor(reference, order.array?.index))
   const outlines = new Map<JobId, JobOutline>()
-  const tree = new InheritedTree(sandbox.work, jobIds, outlines)
+  const tree = new InheritedTree(sandbox.work, jobIds, outlines, order)
   const pending = tree.isComplete ? [] : jobIds
   const warnings: string[][] = []
   const read = <Result>(jobId: JobId, step: () => Promise<Result>): Promise<Result | undefined> =>
@@ -157,6 +157,7 @@ async function apply(
     recordInherited(sandbox, tree.arrived.splice(0))
   }
   await merge.applyDeletions(listing)
+  requireNoParallelWrites(merge, tree)
   warnings.push(
     [...merge.conflicts.keys()].map((name) => `wrote ${JSON.stringify(name)}, but this job gets your own version`),
     [...merge.undeleted].map((name) => `deleted ${JSON.stringify(name)}, but this job gets another version`),
@@ -175,11 +176,10 @@ async function listOverlay(source: ResultSource, units: readonly ResultUnit[]): 
 
 /** Throws if a job's results conflict with those of an earlier one. */
 function requireNoParallelWrites({ conflicts }: Merge, tree: InheritedTree): void {
-  const parallel = [...conflicts.values()].filter(({ origin }) => origin === 'parallel')
-  const [first] = parallel
-  if (!first) return
-  const jobs = [tree.writerOf(first.local!)!, first.unit].map(jobOf)
-  throw new ParallelWriteError(first.local!.name, jobs, parallel.length - 1)
+  const parallel = [...conflicts].filter(([, { origin }]) => origin === 'parallel')
+  if (!parallel[0]) return
+  const [name, { local, unit }] = parallel[0]
+  throw new ParallelWriteError(name, [tree.writerOf(name, local)!, unit].map(jobOf), parallel.length - 1)
 }
 
 /** Downloads entries, and returns warnings. Throws `TRANSFER_FAILED` if a file does not arrive. */

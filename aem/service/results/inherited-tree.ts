@@ -27,12 +27,16 @@ export class InheritedTree implements Tree {
   readonly #open: ReadonlySet<string>
   readonly #results: ReadonlyMap<string, string>
   readonly #edited: ReadonlyMap<string, JobId>
+  /** Set for a folder that 0.4 sent. It has no provenance, so only a later time marks a file as an edit. */
+  readonly #goesByTimes: boolean
   /** What earlier jobs wrote under the names that the current one has too, oldest first. */
   #writers = new Map<string, Result[]>()
   #units: readonly ResultUnit[] = []
 
-  constructor(sandbox: string, jobIds: readonly JobId[], outlines: Outlines) {
-    const { merged, open, results, edited } = readProvenance(join(sandbox, PROVENANCE_NAME))
+  constructor(sandbox: string, jobIds: readonly JobId[], outlines: Outlines, { hasFormerDefaults = false } = {}) {
+    const provenance = readProvenance(join(sandbox, PROVENANCE_NAME))
+    const { merged, open, results, edited } = provenance
+    this.#goesByTimes = hasFormerDefaults && provenance === NO_PROVENANCE
     this.#sandbox = sandbox
     this.#runs = jobIds.map(submittedIdOf)
     this.#outlines = outlines
@@ -63,7 +67,7 @@ export class InheritedTree implements Tree {
     for (const { entry, unit } of listing) {
       const { name, type } = entry
       const mayCollide = earlier.length > 0 && type !== 'directory' && !this.isPast(name, unit)
-      if (mayCollide && sandbox.statsOf(name)) this.#writers.set(name, [])
+      if (mayCollide && (entry.base || sandbox.statsOf(name))) this.#writers.set(name, [])
       if (slice.isOver) await slice.next()
     }
     for (const results of this.#writers.size > 0 ? earlier : [])
@@ -80,17 +84,25 @@ export class InheritedTree implements Tree {
     return editedAfter !== undefined && this.#runs.indexOf(editedAfter) >= this.#runs.indexOf(run)
   }
 
-  originOf(name: string, local: LocalFile | undefined, unit: ResultUnit): Origin {
-    // The file may only have stayed behind. If the user has deleted it, fetching the earlier job reports the conflict.
-    if (!local) return 'superseded'
-    const writer = this.writerOf(local)
+  originOf(name: string, local: LocalFile | undefined, { entry, unit }: Result): Origin {
+    const writer = this.writerOf(name, local)
     if (writer) return relationOf(writer, unit, this.#units, this.#outlines)
-    return this.#results.get(name) === local.digest ? 'superseded' : 'user'
+    // The file may only have stayed behind. If the user has deleted it, fetching the earlier job reports the conflict.
+    if (!local || this.#results.get(name) === local.digest) return 'superseded'
+    const isOlder = entry.type === 'file' && local.stats.mtimeMs <= entry.mtimeMs
+    return this.#goesByTimes && isOlder ? 'superseded' : 'user'
   }
 
-  /** Returns the unit of an earlier job that wrote a file's contents. */
-  writerOf({ name, digest }: LocalFile): ResultUnit | undefined {
-    return this.#writers.get(name)?.findLast(({ entry }) => digestOf(entry) === digest)?.unit
+  /** Returns the unit of an earlier job that wrote a file's contents or, without `local`, that deleted it last. */
+  writerOf(name: string, local: LocalFile | undefined): ResultUnit | undefined {
+    const writers = this.#writers.get(name) ?? []
+    if (local) return writers.findLast(({ entry }) => digestOf(entry) === local.digest)?.unit
+    const last = writers.at(-1)
+    return last?.entry.type === 'deleted' ? last.unit : undefined
+  }
+
+  looksAsSent(): boolean {
+    return true
   }
 
   async hasCopy(): Promise<boolean> {

@@ -506,3 +506,12 @@ test.for([
   expect((await fetch([[file('out', 'text')]])).skipped).toHaveLength(failedCount)
   expect(treeOf(root)).toEqual(tree)
 })
+
+test.each([
+  ['no newer', 0, { db: OLD_DB, 'db-wal': 'theirs' }],
+  ['newer', 1, { db: OLD_DB, 'db.job-wal': 'theirs' }],
+])('a list of 0.4 has only a log, and the main file is %s than the upload', async (_, seconds, tree) => {
+  utimesSync(join(folderWith({ db: OLD_DB }, root), 'db'), seconds, seconds)
+  await fetch([[file('db-wal', 'theirs')]])
+  expect(treeOf(root)).toEqual(tree)
+})

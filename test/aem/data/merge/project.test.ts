@@ -118,6 +118,31 @@ describe('a file that the job changed, and the user', () => {
   })
 })
 
+test('two fetches at once take turns', async () => {
+  write({ log: '' })
+  const jobs = [await run({ log: 'one' }), await run({ log: 'two' })]
+  const errors = await Promise.all(jobs.map((job) => project.fetch(job)))
+  expect([errors, Object.values(tree()).sort()]).toEqual([
+    [undefined, 'kept both versions of 1 file'],
+    ['one', 'two'],
+  ])
+})
+
+test.for([
+  [0, 1],
+  [1, 0],
+])(
+  'a file that one of two parallel jobs renamed and the other changed is a conflict, in the order %j',
+  async (order) => {
+    write({ f: 'start' })
+    const jobs = [await project.submit(), await run({ f: 'changed' })]
+    renameSync(join(jobs[0]!.sandbox, 'f'), join(jobs[0]!.sandbox, 'g'))
+    const after = order.map((at) => jobs[at]!)
+    await expect(project.submit({ after })).rejects.toThrow('"f" in parallel')
+    expect([await project.fetch(after[0]!), await project.fetch(after[1]!)]).toEqual([undefined, expect.any(String)])
+  },
+)
+
 test('fetching a job again does not undo what its successor changed or deleted', async () => {
   const first = await run({ lock: '', x: 'a', db: 'SQLite format 3\0', 'db-wal': 'a' })
   const second = await run({ x: 'b', db: 'SQLite format 3\0ab' }, { after: [first] })
@@ -303,6 +328,15 @@ describe('a database to whose log the job has added', () => {
     for (const [at, log] of ['a', 'b', 'a'].entries()) folderWith({ 'db-wal': log }, sweep.sandboxes[at])
     await project.fetch(sweep)
     expect(tree()).toEqual({ db, 'db-wal': 'a', 'db.roost-element-2': db, 'db.roost-element-2-wal': 'b' })
+  })
+
+  test("does not get another element's main file", async () => {
+    write({ db })
+    const sweep = await project.submit({ elementsCount: 2 })
+    folderWith({ db: `${db}closed` }, sweep.sandboxes[0])
+    folderWith({ 'db-wal': 'open' }, sweep.sandboxes[1])
+    await project.fetch(sweep)
+    expect(tree()).toEqual({ db: `${db}closed`, 'db.roost-element-2': db, 'db.roost-element-2-wal': 'open' })
   })
 
   test('is kept apart, with its main file, if that has changed here', async () => {

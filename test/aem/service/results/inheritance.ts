@@ -21,7 +21,7 @@ export const jobIdAt = (at: number): string => 'abc'[at]!.repeat(26)
 export function inherit(
   sandbox: string,
   jobs: readonly Elements[],
-  { labels = {} as Record<string, string> } = {},
+  { labels = {} as Record<string, string>, hasFormerDefaults = false } = {},
 ): Promise<string[]> {
   const elementsOf = (id: string): Elements => jobs['abc'.indexOf(id[0]!)]!
   const elementOf = (unitId: string): string => /_(\d)/.exec(unitId)![1]!
@@ -55,7 +55,7 @@ export function inherit(
       }),
   }
   const earlierJobs = jobs.map((_, at) => jobIdAt(at))
-  const order = { statement: {}, folder: { here: true }, earlierJobs } as unknown as UnitOrder
+  const order = { statement: {}, folder: { here: true }, earlierJobs, hasFormerDefaults } as unknown as UnitOrder
   const dependencies = { plans, router } as unknown as Parameters<typeof inheritResults>[0]
   const path = mkdtempSync(join(tmpdir(), 'roost-unit-'))
   return inheritResults(dependencies, order, { path, work: sandbox }, new AbortController().signal).finally(() =>

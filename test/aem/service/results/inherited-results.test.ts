@@ -113,3 +113,15 @@ test('an edited file that a later job of the chain has deleted stays deleted', a
   await inherit(sandbox, [[[file('out', '1')]], [[deletion]]])
   expect(readdirSync(sandbox)).toEqual(['out'])
 })
+
+test.each([
+  { hasFormerDefaults: true, tree: { midway: '1', edited: 'x' } },
+  { hasFormerDefaults: false, tree: { midway: 'x', edited: 'x' } },
+])(
+  'only in a folder that 0.4 sent is an older file no edit: $hasFormerDefaults',
+  async ({ hasFormerDefaults, tree }) => {
+    const sandbox = sandboxWith({ midway: 30, edited: 70 })
+    await inherit(sandbox, [[[file('midway', '1'), file('edited', '1')]]], { hasFormerDefaults })
+    expect(treeOf(sandbox)).toEqual(tree)
+  },
+)
