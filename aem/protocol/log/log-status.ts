@@ -25,8 +25,8 @@ export function describeUnavailableLog(
     .filter((id) => id !== self && nodes.get(id)?.state !== 'alive')
     .map(nameOf)
     .toSorted()
-  if (replicas.length - down.length >= quorum) return `${needs}; no leader has taken over yet`
   const [mismatch] = protocolMismatches(replicas.flatMap((id) => nodes.get(id) ?? []))
   if (mismatch) return `${needs}; ${mismatch.hint}`
+  if (replicas.length - down.length >= quorum) return `${needs}; no leader has taken over yet`
   return `${needs}; ${down.length === 1 ? `${down[0]} is` : `${down.slice(0, -1).join(', ')} and ${down.at(-1)} are`} down`
 }
