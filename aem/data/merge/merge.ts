@@ -218,6 +218,8 @@ export class Merge {
       this.destination.statsOf(main) && (await this.destination.inspect(main, results.get(main)?.entry.base))
     if (!mainFile?.isDatabase) return
     const { unit } = names.flatMap((name) => results.get(name) ?? [])[0]!
+    const isUnlisted = !results.has(main)
+    const isAsSent = isUnlisted && this.#tree.looksAsSent(mainFile)
     const parts: PathState[] = []
     const [logs, rewritten] = [[] as LocalFile[], [] as string[]]
     for (const name of names) {
@@ -228,10 +230,11 @@ export class Merge {
       const theirs = entry.type === 'deleted' ? undefined : (digestOf(entry) ?? UNKNOWN_RESULT)
       if (local && name !== main && local.digest !== theirs) logs.push(local)
       if (name !== main && theirs !== undefined) rewritten.push(name)
-      const isUnlisted = name === main && !results.has(main) && this.#tree.looksAsSent(mainFile)
-      if (!name.endsWith('-shm') && !isUnlisted) parts.push(this.#stateOf(counted, { entry, unit }, theirs))
+      if (!name.endsWith('-shm') && !(name === main && isUnlisted && isAsSent))
+        parts.push(this.#stateOf(counted, { entry, unit }, theirs))
     }
-    const action = this.#options.force ? 'take' : decideAsOne(parts)
+    // Not even force puts a log beside another main file than its own.
+    const action = this.#options.force && (!isUnlisted || isAsSent) ? 'take' : decideAsOne(parts)
     if (action === 'take') {
       for (const { name } of logs) this.conflicts.delete(name)
       for (const name of rewritten) this.#rewrittenLogs.add(name)

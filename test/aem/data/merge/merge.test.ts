@@ -512,6 +512,8 @@ test.each([
   ['newer', 1, { db: OLD_DB, 'db.job-wal': 'theirs' }],
 ])('a list of 0.4 has only a log, and the main file is %s than the upload', async (_, seconds, tree) => {
   utimesSync(join(folderWith({ db: OLD_DB }, root), 'db'), seconds, seconds)
-  await fetch([[file('db-wal', 'theirs')]])
-  expect(treeOf(root)).toEqual(tree)
+  for (const force of [false, true]) {
+    await fetch([[file('db-wal', 'theirs')]], { force })
+    expect(treeOf(root)).toEqual(tree)
+  }
 })
