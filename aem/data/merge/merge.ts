@@ -117,8 +117,8 @@ export class Merge {
       if (this.#options.suffix === undefined || this.#unitGroups.variantRootOf(listed) !== undefined) continue
       // The download reports a path that cannot be read, and does not replace it.
       const local = await this.#planPath(listed).catch(() => undefined)
-      const isPart = local?.isDatabase || mainFileOf(entry.name) !== entry.name
-      if (isPart && !databases.has(entry.name)) databases.set(entry.name, listed)
+      const mayBePart = local?.isDatabase || entry.type === 'deleted' || mainFileOf(entry.name) !== entry.name
+      if (mayBePart && !databases.has(entry.name)) databases.set(entry.name, listed)
     }
     for (const main of new Set([...databases.keys()].map(mainFileOf))) await this.#planDatabase(main, databases)
     this.#isWhole = isWhole
@@ -243,6 +243,7 @@ export class Merge {
     else if (action === 'conflict') {
       this.conflicts.set(main, { origin: parts[0]!.origin, local: mainFile, unit })
       this.diverted.add({ kind: 'database', root: main })
+      if (results.get(main)?.entry.type === 'deleted') this.undeleted.add(main)
     }
   }
 

@@ -306,7 +306,7 @@ describe('a directory that both sides created', () => {
   })
 })
 
-describe('a database to whose log the job has added', () => {
+describe('a database with a log', () => {
   const db = 'SQLite format 3\0'
 
   test('merges if the main file was only touched', async () => {
@@ -314,6 +314,15 @@ describe('a database to whose log the job has added', () => {
     const job = await run({ 'db-wal': 'theirs' })
     utimesSync(join(project.folder, 'db'), 2e9, 2e9)
     expect([await project.fetch(job), tree()]).toEqual([undefined, { db, 'db-wal': 'theirs' }])
+  })
+
+  test('is not deleted in part if its log has changed here', async () => {
+    commit({ db, 'db-wal': 'start' })
+    const job = await project.submit()
+    for (const name of ['db', 'db-wal']) rmSync(join(job.sandbox, name))
+    write({ 'db-wal': 'mine' })
+    expect(await project.fetch(job)).toContain('the job deleted 1 file (db)')
+    expect(tree()).toEqual({ db, 'db-wal': 'mine' })
   })
 
   test('is selected with its log', () => {
