@@ -13,7 +13,7 @@ import {
   utimesSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { recordBaseline, Selector } from '../../../../aem/execution/results/index.ts'
 import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
 import { folderWith, noise } from '../folders/fixture.ts'
@@ -354,5 +354,56 @@ describe('a database with a log', () => {
     utimesSync(join(write({ db: `${db}mine` }), 'db'), 1, 1)
     expect(await project.fetch(job)).toContain('kept both versions')
     expect(tree()).toEqual({ db: `${db}mine`, [copyOf('db', job)]: db, [`${copyOf('db', job)}-wal`]: 'theirs' })
+  })
+})
+
+// make compares times that come from several machines, and takes an outdated target for current if their clocks differ.
+// The tests marked `fails` state the right behaviour. Remove the mark once times are translated between machines.
+describe('a changed source is newer than what was built from it before', () => {
+  const date = (folder: string, name: string, seconds: number): void =>
+    utimesSync(join(folder, name), new Date(), new Date(Date.now() + seconds * 1_000))
+  const leadMsIn = (folder: string): number =>
+    statSync(join(folder, 'source')).mtimeMs - statSync(join(folder, 'target')).mtimeMs
+
+  async function rewriteSource(workerAheadS: number): Promise<number> {
+    date(write({ source: 'old', target: 'old' }), 'target', -10)
+    const job = await run({ source: 'new' })
+    date(job.sandbox, 'source', workerAheadS)
+    await project.fetch(job)
+    return leadMsIn(project.folder)
+  }
+
+  async function buildAndRewriteSource(workerAheadS: number): Promise<number> {
+    const job = await run({ target: 'old', source: 'new' })
+    date(job.sandbox, 'target', workerAheadS - 2)
+    date(job.sandbox, 'source', workerAheadS - 1)
+    // The order in which the files arrive must not help.
+    vi.setSystemTime(Date.now())
+    onTestFinished(() => void vi.useRealTimers())
+    await project.fetch(job)
+    return leadMsIn(project.folder)
+  }
+
+  async function editDuringParent(leaderAheadS: number): Promise<number> {
+    write({ source: 'old' })
+    const parent = await run({ target: 'old' }, { submittedAtMs: Date.now() + (leaderAheadS - 10) * 1_000 })
+    date(write({ source: 'new' }), 'source', -5)
+    return leadMsIn((await project.submit({ after: [parent] })).sandbox)
+  }
+
+  test.for([rewriteSource, buildAndRewriteSource, editDuringParent])('if the clocks agree (%#)', async (play) => {
+    expect(await play(0)).toBeGreaterThan(0)
+  })
+
+  test.fails("if the worker's clock is behind", async () => {
+    expect(await rewriteSource(-25)).toBeGreaterThan(0)
+  })
+
+  test.fails("if the worker's clock is ahead", async () => {
+    expect(await buildAndRewriteSource(25)).toBeGreaterThan(0)
+  })
+
+  test.fails("in a later job, if the clock of the job log's leader is ahead", async () => {
+    expect(await editDuringParent(25)).toBeGreaterThan(0)
   })
 })

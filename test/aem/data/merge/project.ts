@@ -20,6 +20,8 @@ export interface Job {
   readonly id: string
   readonly after: readonly string[]
   readonly snapshot: string
+  /** By the clock of the job log's leader. */
+  readonly submittedAtMs: number
   /** The sandbox of each element, or of the only unit. */
   readonly sandboxes: readonly string[]
   readonly sandbox: string
@@ -61,6 +63,7 @@ export class Project {
     elementsCount = 0,
     named = [] as string[],
     chunking = 'fixed' as Chunking,
+    submittedAtMs = 0,
   } = {}): Promise<Job> {
     const id = String(this.#submittedCount++).padEnd(26, 'a')
     const results = [...new Set(after.flatMap((job) => [...job.after, job.id]))]
@@ -90,7 +93,16 @@ export class Project {
       this.#directories.set(unitId, directory)
       sandboxes.push(directory.work)
     }
-    const submitted = { id, after: results, snapshot, sandboxes, sandbox: sandboxes[0]!, warnings, hasEnded: true }
+    const submitted = {
+      id,
+      after: results,
+      snapshot,
+      submittedAtMs,
+      sandboxes,
+      sandbox: sandboxes[0]!,
+      warnings,
+      hasEnded: true,
+    }
     this.#jobs.set(id, submitted)
     return submitted
   }
@@ -137,7 +149,11 @@ export class Project {
 
   #inherit(earlierJobs: readonly string[], directory: UnitDirectory): Promise<string[]> {
     const plans = {
-      outlineOf: async (id: string) => ({ name: id, labels: {}, submittedAtMs: 0 }),
+      outlineOf: async (id: string) => ({
+        name: id,
+        labels: {},
+        submittedAtMs: this.#jobs.get(id)?.submittedAtMs ?? 0,
+      }),
       unitsOf: async (id: string) => this.#unitsOf(id),
     }
     const router = {
