@@ -1,10 +1,13 @@
-import { pick, seededRng, shuffle, type Rng } from '../../overlay/index.ts'
+import { pick, shuffle } from '../../overlay/index.ts'
+import { Dealer } from './dealer.ts'
+import { SOURCE_EDIT } from './project.ts'
+import { generateScenario, SCENARIO_KINDS, type Scenario, type ScenarioKind } from './scenarios.ts'
 
 export interface DayOptions {
   readonly seed: number
-  /** How many tasks the day has. A task is run two or three times, with edits in between. */
+  /** How many tasks the day has. Each is run up to three times, with edits in between. */
   readonly tasksCount: number
-  /** Adds outages of about a minute, and results of up to 160 MiB. */
+  /** Adds outages of about a minute, results of up to 160 MiB, more runs, and a second scenario of each kind. */
   readonly isLong: boolean
 }
 
@@ -37,10 +40,15 @@ export interface Run extends Command {
 
 export type Step =
   | Run
+  | Scenario
+  /** Moves the clocks of some machines ahead. The submitter is machine 0. */
+  | { readonly type: 'clock'; readonly machines: readonly number[]; readonly seconds: number }
   | { readonly type: 'edit'; readonly command: string }
   | { readonly type: 'move-project'; readonly to: string }
 
 const MIB = 1024 ** 2
+/** Signed requests tolerate clocks that differ by two minutes. */
+const SKEW_S_MAX = 100
 
 /** Shell code as people write it. Each `@` becomes a number. */
 const IDIOMS = [
@@ -58,7 +66,6 @@ const IDIOMS = [
   'if [ -d shape.pt ]; then rm -r shape.pt; echo @ >shape.pt; else rm -f shape.pt; mkdir shape.pt; echo @ >shape.pt/a; fi',
 ]
 
-const SOURCE_EDIT = 'echo @ >rate; echo "int value(void) { return @; }" >src/value.c'
 const EDITS = [
   'echo @ >notes/draft.txt',
   'git add -A && git commit -q --allow-empty -m "Try @"',
@@ -90,66 +97,88 @@ const EVENING: readonly Step[] = [
 /** Generates a working day. The same options give the same day. */
 export function generateDay(options: DayOptions): Step[] {
   const day = new Day(options)
-  return [...Array.from({ length: options.tasksCount }, () => day.nextTask()).flat(), ...EVENING]
+  return [...day.work(options.tasksCount), ...EVENING]
 }
 
 class Day {
-  readonly #rng: Rng
+  readonly #dealer: Dealer
   readonly #isLong: boolean
-  readonly #decks = new Map<string, number[]>()
   #epoch = 0
 
   constructor({ seed, isLong }: DayOptions) {
-    this.#rng = seededRng(seed)
+    this.#dealer = new Dealer(seed)
     this.#isLong = isLong
   }
 
-  nextTask(): Step[] {
-    const task = this.#deal('task', this.#tasks())
+  work(tasksCount: number): Step[] {
+    const tasks = Array.from({ length: tasksCount }, () => () => this.#nextTask())
+    const scenarios = [...SCENARIO_KINDS, ...(this.#isLong ? SCENARIO_KINDS : [])].map(
+      (kind) => () => this.#scenario(kind),
+    )
+    return shuffle([...tasks, ...scenarios], this.#dealer.rng).flatMap((next) => next())
+  }
+
+  /** Lets some clocks run ahead during a scenario. The others then catch up, since make cannot cope with a clock that goes back. */
+  #scenario(kind: ScenarioKind): Step[] {
+    const machines = [0, 1, 2]
+    const ahead = this.#dealer.deal('clocks', [[0], [1], [2], [1, 2], [0, 2], [], [], [], [], []])
+    // Wrong clocks mislead make (see the tests marked `fails` in test/aem/data/merge), so only a long day combines the two.
+    const scenario = generateScenario(kind, this.#dealer, { usesMake: this.#isLong || ahead.length === 0 })
+    if (ahead.length === 0) return [scenario]
+    const seconds = this.#dealer.about(SKEW_S_MAX)
+    const behind = machines.filter((machine) => !ahead.includes(machine))
+    return [{ type: 'clock', machines: ahead, seconds }, scenario, { type: 'clock', machines: behind, seconds }]
+  }
+
+  #nextTask(): Step[] {
+    const task = this.#dealer.deal('task', this.#tasks())
     const steps: Step[] = []
-    for (let left = this.#deal('runs', [2, 2, 3]); left > 0; left--) {
+    for (let left = this.#dealer.deal('runs', this.#isLong ? [2, 2, 3] : [1, 1, 2]); left > 0; left--) {
       const commands = [task()].flat()
       for (const { command, ...rest } of commands) {
-        const [worker, isDetached] = [this.#deal('worker', [0, 0, 1]), this.#rng.below(5) === 0]
-        const settleMs = rest.midway?.length ? this.#rng.below(2_000) : 0
-        steps.push({ type: 'run', command: this.#fill(command), worker, isDetached, settleMs, ...rest })
+        const [worker, isDetached] = [this.#dealer.deal('worker', [0, 0, 1]), this.#dealer.rng.below(5) === 0]
+        const settleMs = rest.midway?.length ? this.#dealer.rng.below(2_000) : 0
+        steps.push({ type: 'run', command: this.#dealer.fill(command), worker, isDetached, settleMs, ...rest })
       }
       const wasEdited = commands.some(({ midway }) => midway?.some(({ type }) => type === 'edit'))
-      const edits = [...(wasEdited ? [] : [SOURCE_EDIT]), this.#deal('edit', EDITS)]
-      steps.push({ type: 'edit', command: this.#fill(edits.join('; ')) })
+      const edits = [...(wasEdited ? [] : [SOURCE_EDIT]), this.#dealer.deal('edit', EDITS)]
+      steps.push({ type: 'edit', command: this.#dealer.fill(edits.join('; ')) })
     }
     steps.push({ type: 'edit', command: 'rm -rf out/0 out/1 out/2' })
     // CMake refuses a build directory that has moved.
-    if (this.#deal('moves', [true, false, false, false]))
-      steps.push({ type: 'edit', command: 'rm -rf build' }, { type: 'move-project', to: this.#fill('project @') })
+    if (this.#dealer.deal('moves', [true, false, false, false]))
+      steps.push(
+        { type: 'edit', command: 'rm -rf build' },
+        { type: 'move-project', to: this.#dealer.fill('project @') },
+      )
     return steps
   }
 
   #tasks(): (() => Command | Command[])[] {
-    const edit = (command: string): Incident[] => [{ type: 'edit', command: this.#fill(command) }]
+    const edit = (command: string): Incident[] => [{ type: 'edit', command: this.#dealer.fill(command) }]
     return [
       () => ({
-        command: `$MIDWAY; ${this.#deal('make', ['make', 'make', 'make && make clean && make'])} && obj/app`,
-        midway: this.#deal('edit midway', [edit(SOURCE_EDIT), []]),
+        command: `$MIDWAY; ${this.#dealer.deal('make', ['make', 'make', 'make && make clean && make'])} && obj/app`,
+        midway: this.#dealer.deal('edit midway', [edit(SOURCE_EDIT), []]),
       }),
       () => ({ command: 'cmake -B build >/dev/null && cmake --build build && build/app' }),
       () => this.#train(),
       () => this.#record(),
       () => this.#writeResults(),
       () => this.#print(),
-      () => Array.from({ length: this.#isLong ? 4 : 1 }, () => ({ command: this.#deal('idiom', IDIOMS) })),
+      () => Array.from({ length: this.#isLong ? 4 : 1 }, () => ({ command: this.#dealer.deal('idiom', IDIOMS) })),
       () => ({
         command: 'mkdir -p out; log=out/sweep-$ROOST_ARRAY_INDEX; cat rate >>$log; cksum $log',
-        elementsCount: 2 + this.#rng.below(4),
+        elementsCount: 2 + this.#dealer.rng.below(4),
       }),
       () => ({
-        command: `git status --short; git diff --stat; git log --format=%s; ${this.#deal('git', ['', 'git commit -qam "Job @"'])}`,
+        command: `git status --short; git diff --stat; git log --format=%s; ${this.#dealer.deal('git', ['', 'git commit -qam "Job @"'])}`,
       }),
       () => [
         { command: 'echo @ >>count.log; cat count.log', subfolder: 'notes' },
-        this.#deal<Command>('chore', [
+        this.#dealer.deal<Command>('chore', [
           { command: 'echo @ >>notes/count.log; cksum notes/count.log best-*.pt; make clean' },
-          { command: 'cat ./local.cfg', flags: pick([[], ['--in', 'local.cfg']], this.#rng)! },
+          { command: 'cat ./local.cfg', flags: pick([[], ['--in', 'local.cfg']], this.#dealer.rng)! },
           { command: 'echo @ >notes/plan.txt; $MIDWAY', midway: edit('echo "mine @" >notes/plan.txt') },
         ]),
       ],
@@ -157,56 +186,39 @@ class Day {
   }
 
   #train(): Command {
-    this.#epoch += 2 + this.#rng.below(3)
-    const incident = this.#deal('moved', [true, false]) ? ({ type: 'move' } as const) : this.#disturbance()
-    const looks: Incident[] = this.#deal('looks', [true, false]) ? [{ type: 'look' }] : []
+    this.#epoch += 2 + this.#dealer.rng.below(3)
+    const incident = this.#dealer.deal('moved', [true, false]) ? ({ type: 'move' } as const) : this.#disturbance()
+    const looks: Incident[] = this.#dealer.deal('looks', [true, false]) ? [{ type: 'look' }] : []
     return { command: `sh train.sh ${this.#epoch}`, flags: ['--resume'], midway: [...looks, incident] }
   }
 
   #record(): Command {
-    const modes = shuffle(['delete', 'wal'], this.#rng)
-    const command = modes.map((mode) => `sh record.sh ${mode} ${100 + this.#rng.below(4_000)}`).join(' && ')
+    const modes = shuffle(['delete', 'wal'], this.#dealer.rng)
+    const command = modes.map((mode) => `sh record.sh ${mode} ${100 + this.#dealer.rng.below(4_000)}`).join(' && ')
     return { command, midway: [{ type: 'look' }] }
   }
 
   #writeResults(): Command {
-    const bytes = this.#about(this.#deal('bytes', this.#isLong ? [12 * MIB, 160 * MIB] : [MIB, 12 * MIB]))
-    const count = this.#about(this.#deal('files', this.#isLong ? [1, 5, 50, 1_500] : [1, 5, 150]))
+    const bytes = this.#dealer.about(this.#dealer.deal('bytes', this.#isLong ? [12 * MIB, 160 * MIB] : [MIB, 12 * MIB]))
+    const count = this.#dealer.about(this.#dealer.deal('files', this.#isLong ? [1, 5, 50, 1_500] : [1, 5, 150]))
     return { command: `cat out/?/* 2>/dev/null | cksum; python3 noise.py @ ${bytes} ${count}` }
   }
 
   #print(): Command {
-    const size = (): number => this.#about(this.#deal('output', [10, 5_000, 100_000, 6 * MIB]))
-    const isLong = this.#isLong && this.#deal('long outage', [true, false])
-    const of = pick<Victim>(['worker', 'worker', 'worker', 'bystander', 'submitter'], this.#rng)!
+    const size = (): number => this.#dealer.about(this.#dealer.deal('output', [10, 5_000, 100_000, 6 * MIB]))
+    const isLong = this.#isLong && this.#dealer.deal('long outage', [true, false])
+    const of = pick<Victim>(['worker', 'worker', 'worker', 'bystander', 'submitter'], this.#dealer.rng)!
     return {
       command: `seq 999999 | head -c ${size()}; $MIDWAY; python3 noise.py @ ${size()}`,
-      midway: [isLong ? { type: 'outage', of, seconds: this.#about(75) } : this.#disturbance()],
+      midway: [isLong ? { type: 'outage', of, seconds: this.#dealer.about(75) } : this.#disturbance()],
     }
   }
 
   #disturbance(): Incident {
-    const seconds = 1 + this.#rng.below(this.#isLong ? 12 : 3)
-    return this.#deal<Incident>('disturbance', [
+    const seconds = 1 + this.#dealer.rng.below(this.#isLong ? 12 : 3)
+    return this.#dealer.deal<Incident>('disturbance', [
       ...(['worker', 'bystander', 'submitter'] as const).map((of): Incident => ({ type: 'outage', of, seconds })),
       ...(['worker', 'bystander'] as const).map((of): Incident => ({ type: 'restart', of })),
     ])
-  }
-
-  /** Draws without replacement, so that even a short day has some of everything. */
-  #deal<Card>(name: string, cards: readonly Card[]): Card {
-    const rest = this.#decks.get(name)
-    const deck = rest?.length ? rest : shuffle([...cards.keys()], this.#rng)
-    this.#decks.set(name, deck)
-    return cards[deck.pop()!]!
-  }
-
-  /** Returns between two thirds of `most` and all of it. */
-  #about(most: number): number {
-    return Math.ceil(most * (1 - this.#rng.real() / 3))
-  }
-
-  #fill(text: string): string {
-    return text.replaceAll('@', () => String(this.#rng.below(1_000_000)))
   }
 }

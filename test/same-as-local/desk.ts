@@ -5,6 +5,7 @@ import { constants } from 'node:os'
 import { join } from 'node:path'
 import { buffer, text } from 'node:stream/consumers'
 import type { Owner } from '../support/owners.ts'
+import { contentsIn } from './differences.ts'
 import { PROJECT } from './project.ts'
 
 /** Catches a hang, and outlasts the longest outage on a busy machine. */
@@ -13,7 +14,14 @@ const SIDES = ['local', 'grid'] as const
 /** Fixed dates give both sides the same commits. */
 export const GIT_DATES = { GIT_AUTHOR_DATE: '2020-01-01T00:00:00Z', GIT_COMMITTER_DATE: '2020-01-01T00:00:00Z' }
 
-export type Side = (typeof SIDES)[number]
+/** Subtracts seconds from the modification times in the current directory, to the nanosecond. */
+const BACKDATE = `import os, sys
+for path in [os.path.join(root, name) for root, _, names in os.walk(".") for name in names]:
+    time = os.lstat(path).st_mtime_ns - int(sys.argv[1]) * 10**9
+    os.utime(path, ns=(time, time), follow_symlinks=False)`
+
+/** `saved` is an earlier state of the local copy. */
+export type Side = (typeof SIDES)[number] | 'saved'
 
 export interface Outcome {
   readonly status: number
@@ -37,11 +45,6 @@ export class Desk {
       'git init -qb main --template= && git config user.name Alice && git config user.email a@example.org',
     )
     await this.edit('git add -A && git commit -qm Start')
-  }
-
-  /** The directory in which roost keeps the versions that results have deleted or replaced. */
-  get displacedFolder(): string {
-    return join(this.#user.home, '.local/state/roost/displaced')
   }
 
   folderOf(side: Side): string {
@@ -75,6 +78,29 @@ export class Desk {
     }
   }
 
+  /** Returns a function that describes the present contents which are then neither in the folder nor among roost's previous versions. */
+  watchContents(): () => string[] {
+    const before = contentsIn(this.folderOf('grid'))
+    return () => {
+      const after = contentsIn(this.folderOf('grid'), join(this.#user.home, '.local/state/roost/displaced'))
+      return [...before].flatMap(([content, path]) => (after.has(content) ? [] : `${path}: its old version is lost`))
+    }
+  }
+
+  /** Keeps the times that roost sees in both copies as they are when the user's clock moves ahead (moved-file-times.js). */
+  backdate(seconds: number): void {
+    for (const side of SIDES) execFileSync('python3', ['-c', BACKDATE, String(seconds)], { cwd: this.folderOf(side) })
+  }
+
+  save(): void {
+    this.#copy('local', 'saved')
+  }
+
+  /** Copies a file from the saved copy to the local one. */
+  restore(path: string): void {
+    execFileSync('cp', ['-a', join(this.folderOf('saved'), path), join(this.folderOf('local'), path)])
+  }
+
   move(name: string): void {
     for (const side of SIDES) renameSync(this.folderOf(side), join(this.#user.home, side, name))
     this.#name = name
@@ -82,7 +108,11 @@ export class Desk {
 
   /** Makes the local copy equal to the other, which stays as roost left it. */
   resynchronise(): void {
-    rmSync(join(this.#user.home, 'local'), { recursive: true, force: true })
-    execFileSync('cp', ['-a', 'grid', 'local'], { cwd: this.#user.home })
+    this.#copy('grid', 'local')
+  }
+
+  #copy(from: Side, to: Side): void {
+    rmSync(join(this.#user.home, to), { recursive: true, force: true })
+    execFileSync('cp', ['-a', from, to], { cwd: this.#user.home })
   }
 }

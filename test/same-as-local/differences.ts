@@ -19,11 +19,7 @@ export interface Difference {
 
 /** The ways in which a job is meant to differ from a local run. Each counts only if roost reported it in `notes`. */
 const DELIBERATE: Readonly<Record<string, (difference: Difference, notes: string, run: Run) => boolean>> = {
-  'a version is kept if it was not sent, or is from another attempt': (
-    { subject },
-    notes,
-    { midway = [] },
-  ) =>
+  'a version is kept if it was not sent, or is from another attempt': ({ subject }, notes, { midway = [] }) =>
     notes.includes(`is kept as ${subject}\n`) &&
     (subject.startsWith('scratch/') || midway.some(({ type }) => type === 'move')),
   'an edit during the run wins, and the command fails': ({ subject, grid }, notes) =>
@@ -55,14 +51,19 @@ export function differencesBetween(local: State, grid: State): Difference[] {
     .filter((difference) => difference.local !== difference.grid)
 }
 
-/** Describes the contents, links and executable bits in a folder. A repository is described by its last commit. */
+export function textOf({ subject, local, grid }: Difference): string {
+  return `${subject}: ${local ?? 'absent'} locally, but ${grid ?? 'absent'} through roost`
+}
+
+/** Describes the contents, links and executable bits in a folder. A repository is described by its current branch and the last commit of main. */
 export function stateOf(folder: string): State {
   const state = new Map<string, string>()
   const names = readdirSync(folder)
   for (const name of names) {
     const path = join(folder, name)
     const stats = lstatSync(path)
-    if (name === '.git') state.set(name, describe(readFileSync(join(path, 'refs/heads/main'))))
+    if (name === '.git')
+      state.set(name, ['HEAD', 'refs/heads/main'].map((file) => describe(readFileSync(join(path, file)))).join())
     else if (stats.isSymbolicLink()) state.set(name, `-> ${readlinkSync(path)}`)
     else if (UNREPEATABLE.test(name)) state.set(name, 'a file')
     else if (stats.isFile()) state.set(name, describe(readFileSync(path)) + (stats.mode & 0o100 ? ', executable' : ''))

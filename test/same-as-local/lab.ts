@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, existsSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -7,12 +7,15 @@ import { OwnersGrid, type Owner } from '../support/owners.ts'
 import type { Victim } from './day.ts'
 
 const ARRIVAL_MS_MAX = 300_000
+const NAMES = ['alice', 'bob', 'carol']
+const PRELOADS = ['same-as-local/moved-file-times.js', 'year/moved-clock.js']
 
 /** The machines of three members, with default settings, and a shared directory through which a job is held midway. */
 export class Lab {
   readonly grid: OwnersGrid
   readonly #gate = mkdtempSync(join(tmpdir(), 'roost-gate-'))
-  /** The command that blocks a job during `hold`. */
+  readonly #offsetsS = NAMES.map(() => 0)
+  /** The command that blocks a job while the gate in its argument is closed. `hold` uses the gate without a name. */
   readonly midway = `sh ${this.#gate}/wait`
 
   constructor(build: string | undefined) {
@@ -20,12 +23,52 @@ export class Lab {
   }
 
   async start(): Promise<Owner> {
+    const { installed } = this.grid
     chmodSync(this.#gate, 0o777)
-    const script = `cd ${this.#gate}; touch arrived 2>/dev/null; while [ -e closed ]; do sleep 0.2; done`
+    const script = `cd ${this.#gate}; touch arrived$1 2>/dev/null; while [ -e closed$1 ]; do sleep 0.2; done`
     writeFileSync(join(this.#gate, 'wait'), script)
-    const submitter = await this.grid.add('alice')
-    for (const name of ['bob', 'carol']) await (await this.grid.add(name)).json('node', 'share', this.#gate, '--write')
-    return submitter
+    for (const path of PRELOADS) cpSync(join(import.meta.dirname, '..', path), join(installed, path))
+    for (const [machine, name] of NAMES.entries()) {
+      const settings = {
+        ROOST_TEST_CLOCK: this.#writeClock(machine),
+        NODE_OPTIONS: `--import=${join(installed, PRELOADS[0]!)}`,
+      }
+      const owner = await this.grid.add(name, { settings })
+      if (machine > 0) await owner.json('node', 'share', this.#gate, '--write')
+    }
+    return this.grid.owners[0]!
+  }
+
+  close(gate: string): void {
+    rmSync(join(this.#gate, `arrived${gate}`), { force: true })
+    writeFileSync(join(this.#gate, `closed${gate}`), '')
+  }
+
+  open(gate: string): void {
+    rmSync(join(this.#gate, `closed${gate}`), { force: true })
+  }
+
+  /** Waits until a job gets to a gate, or none will. */
+  async arrival(gate: string, hasEnded: () => boolean | Promise<boolean>): Promise<void> {
+    const arrived = join(this.#gate, `arrived${gate}`)
+    await until('the job is midway', () => existsSync(arrived) || hasEnded(), ARRIVAL_MS_MAX)
+    rmSync(arrived, { force: true })
+  }
+
+  job(id: string): Promise<any> {
+    return this.grid.owners[0]!.ask(`/aem/jobs/${id}`)
+  }
+
+  async newestJob(): Promise<string> {
+    return (await this.grid.owners[0]!.ask('/aem/jobs?all=true')).jobs[0].id
+  }
+
+  /** Moves a machine's clock ahead, and waits until its daemon has noticed. */
+  async moveClock(machine: number, seconds: number): Promise<void> {
+    this.#offsetsS[machine]! += seconds
+    this.#writeClock(machine)
+    const nowMs = Date.now() + this.#offsetsS[machine]! * 1_000
+    await until('the clock has moved', async () => (await this.grid.owners[machine]!.ask('/status')).wallMs >= nowMs)
   }
 
   rolesFor(worker: number): Record<Victim, Owner> {
@@ -38,20 +81,15 @@ export class Lab {
     start: () => Promise<Result>,
     meanwhile: (arrival: () => Promise<void>) => Promise<void>,
   ): Promise<Result> {
-    const [arrived, closed] = [join(this.#gate, 'arrived'), join(this.#gate, 'closed')]
     let hasEnded = false
-    const arrival = async (): Promise<void> => {
-      await until('the job is midway', () => hasEnded || existsSync(arrived), ARRIVAL_MS_MAX)
-      rmSync(arrived, { force: true })
-    }
-    rmSync(arrived, { force: true })
-    writeFileSync(closed, '')
+    const arrival = (): Promise<void> => this.arrival('', () => hasEnded)
+    this.close('')
     const running = start().finally(() => (hasEnded = true))
     try {
       await arrival()
       if (!hasEnded) await meanwhile(arrival)
     } finally {
-      rmSync(closed)
+      this.open('')
     }
     return running
   }
@@ -80,5 +118,13 @@ export class Lab {
   async end(): Promise<void> {
     await this.grid.end()
     rmSync(this.#gate, { recursive: true })
+  }
+
+  /** Returns the path of the file. */
+  #writeClock(machine: number): string {
+    const file = join(this.grid.installed, `clock-${machine}`)
+    writeFileSync(`${file}.new`, String(this.#offsetsS[machine]! * 1_000))
+    renameSync(`${file}.new`, file)
+    return file
   }
 }

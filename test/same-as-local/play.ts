@@ -1,10 +1,9 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { generateDay, type DayOptions, type Run, type Step } from './day.ts'
+import type { Run, Step } from './day.ts'
 import { Desk, GIT_DATES, type Outcome, type Side } from './desk.ts'
 import {
-  contentsIn,
   describe,
   differencesBetween,
   KEPT_COPY,
@@ -12,15 +11,18 @@ import {
   stateOf,
   STATUS,
   STDOUT,
+  textOf,
   type Difference,
   type State,
 } from './differences.ts'
 import { Lab } from './lab.ts'
+import { ScenarioPlayer } from './scenario-player.ts'
+import type { Scenario } from './scenarios.ts'
 
 const DIFFERENCES_SHOWN_MAX = 8
 const NOTES_CHARS_MAX = 2_000
 
-export interface PlayOptions extends DayOptions {
+export interface PlayOptions {
   /** A built checkout to test instead of this one. */
   readonly build?: string | undefined
   readonly say?: (line: string) => void
@@ -37,16 +39,16 @@ export interface DayReport {
  * Plays a working day locally and through `run --here`, and compares the folder, stdout and exit code after each run.
  * After a difference the folders are made equal again, so that one fault does not hide the next.
  */
-export async function playDay(options: PlayOptions): Promise<DayReport> {
+export async function playDay(steps: readonly Step[], options: PlayOptions = {}): Promise<DayReport> {
   const lab = new Lab(options.build)
   try {
     const desk = new Desk(await lab.start())
     await desk.create()
     const player = new Player(lab, desk)
     const { faults } = player.report
-    for (const [index, step] of generateDay(options).entries()) {
+    for (const [index, step] of steps.entries()) {
       const title = `step ${index + 1}: ${JSON.stringify(step)}`
-      options.say?.(title)
+      options.say?.(step.type === 'scenario' ? `step ${index + 1}: ${step.kind}` : title)
       const lines = await player.play(step).catch((thrown: unknown) => [String(thrown)])
       if (lines.length > 0) faults.push([title, ...lines].join('\n  '))
     }
@@ -77,21 +79,41 @@ class Player {
   /** Plays a step on both sides, and describes its faults. */
   async play(step: Step): Promise<string[]> {
     if (step.type === 'run') return this.#playRun(step)
+    if (step.type === 'scenario') return this.#playScenario(step)
     if (step.type === 'edit') await this.#desk.edit(step.command)
+    else if (step.type === 'clock') await this.#moveClocks(step.machines, step.seconds)
     else this.#desk.move(step.to)
     return []
   }
 
   /** Also checks that a run destroys no bytes, unless the user edits files meanwhile. */
   async #playRun(run: Run): Promise<string[]> {
-    const folder = this.#desk.folderOf('grid')
-    const before = run.midway?.some(({ type }) => type === 'edit') ? [] : contentsIn(folder)
+    const findLost = run.midway?.some(({ type }) => type === 'edit') ? () => [] : this.#desk.watchContents()
     const [local, grid] = [await this.#playLocally(run), await this.#playOnGrid(run)]
-    const after = contentsIn(folder, this.#desk.displacedFolder)
-    const lost = [...before].flatMap(([content, path]) =>
-      after.has(content) ? [] : `${path}: its old version is lost`,
-    )
-    return [...lost.slice(0, DIFFERENCES_SHOWN_MAX), ...this.#compare(run, local, grid)]
+    return [...findLost().slice(0, DIFFERENCES_SHOWN_MAX), ...this.#compare(run, local, grid)]
+  }
+
+  async #playScenario(scenario: Scenario): Promise<string[]> {
+    const { deliberate } = this.report
+    const player = new ScenarioPlayer(this.#lab, this.#desk, scenario)
+    const faults = await player.play()
+    this.report.runsCount += player.runsCount
+    for (const reason of player.deliberate) deliberate[reason] = (deliberate[reason] ?? 0) + 1
+    if (faults.length === 0) return []
+    await this.#desk.edit(`find . -name '*.roost-*' -delete; git switch -qf main; git branch -qD idea || true`, [
+      'grid',
+    ])
+    this.#desk.resynchronise()
+    return [
+      ...faults.slice(0, DIFFERENCES_SHOWN_MAX),
+      'roost said:',
+      ...player.transcript.slice(-NOTES_CHARS_MAX).split('\n'),
+    ]
+  }
+
+  async #moveClocks(machines: readonly number[], seconds: number): Promise<void> {
+    if (machines.includes(0)) this.#desk.backdate(seconds)
+    await Promise.all(machines.map((machine) => this.#lab.moveClock(machine, seconds)))
   }
 
   #compare(run: Run, local: Played, grid: Played): string[] {
@@ -112,9 +134,7 @@ class Player {
     if (differences.length > 0) this.#desk.resynchronise()
     if (faults.length === 0) return []
     return [
-      ...faults
-        .slice(0, DIFFERENCES_SHOWN_MAX)
-        .map((one) => `${one.subject}: ${one.local ?? 'absent'} locally, but ${one.grid ?? 'absent'} through roost`),
+      ...faults.slice(0, DIFFERENCES_SHOWN_MAX).map(textOf),
       `${faults.length} in all; roost said:`,
       ...grid.notes.slice(-NOTES_CHARS_MAX).split('\n'),
     ]

@@ -7,6 +7,7 @@ export const PROJECT: Readonly<Record<string, string>> = {
   '.roostignore': '!.git\nscratch/\n',
   'local.cfg': 'private\n',
   rate: '1\n',
+  'table.csv': 'start\n',
   'notes/plan.txt': 'plan\n',
   'src/value.c': 'int value(void) { return 1; }\n',
   'src/main.c': '#include <stdio.h>\nint value(void);\nint main(void) { printf("%d\\n", value()); }\n',
@@ -61,6 +62,9 @@ for index in range(sum(files)):
         file.write(random.randbytes(size // files[0]))
 `,
 }
+
+/** Each `@` becomes a number. */
+export const SOURCE_EDIT = 'echo @ >rate; echo "int value(void) { return @; }" >src/value.c'
 
 /** The files whose contents differ between two local runs, so that only their presence is compared. */
 export const UNREPEATABLE = /\/CMake(Output\.log|ConfigureLog\.yaml)$|\.db-(journal|wal|shm)$/

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { NO_OWNERS } from '../support/owners.ts'
 import { SEED } from '../support/seed.ts'
+import { generateDay } from './day.ts'
 import { playDay } from './play.ts'
 
 const NO_TOOLS = ['cc', 'cmake', 'git', 'make', 'python3', 'sqlite3'].some(
@@ -12,8 +13,8 @@ test.skipIf(NO_OWNERS || NO_TOOLS)(
   'a working day through roost ends like a local one',
   { timeout: 600_000 },
   async () => {
-    const { faults, runsCount } = await playDay({ seed: SEED, tasksCount: 10, isLong: false })
+    const { faults, runsCount } = await playDay(generateDay({ seed: SEED, tasksCount: 10, isLong: false }))
     expect(faults.join('\n'), `replay with: node scripts/same-as-local.ts ${SEED} --short`).toBe('')
-    expect(runsCount).toBeGreaterThanOrEqual(20)
+    expect(runsCount).toBeGreaterThanOrEqual(35)
   },
 )
