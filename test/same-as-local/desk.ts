@@ -14,12 +14,6 @@ const SIDES = ['local', 'grid'] as const
 /** Fixed dates give both sides the same commits. */
 export const GIT_DATES = { GIT_AUTHOR_DATE: '2020-01-01T00:00:00Z', GIT_COMMITTER_DATE: '2020-01-01T00:00:00Z' }
 
-/** Subtracts seconds from the modification times in the current directory, to the nanosecond. */
-const BACKDATE = `import os, sys
-for path in [os.path.join(root, name) for root, _, names in os.walk(".") for name in names]:
-    time = os.lstat(path).st_mtime_ns - int(sys.argv[1]) * 10**9
-    os.utime(path, ns=(time, time), follow_symlinks=False)`
-
 /** `saved` is an earlier state of the local copy. */
 export type Side = (typeof SIDES)[number] | 'saved'
 
@@ -85,11 +79,6 @@ export class Desk {
       const after = contentsIn(this.folderOf('grid'), join(this.#user.home, '.local/state/roost/displaced'))
       return [...before].flatMap(([content, path]) => (after.has(content) ? [] : `${path}: its old version is lost`))
     }
-  }
-
-  /** Keeps the times that roost sees in both copies as they are when the user's clock moves ahead (moved-file-times.js). */
-  backdate(seconds: number): void {
-    for (const side of SIDES) execFileSync('python3', ['-c', BACKDATE, String(seconds)], { cwd: this.folderOf(side) })
   }
 
   save(): void {

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +10,12 @@ import type { Victim } from './day.ts'
 const ARRIVAL_MS_MAX = 300_000
 const NAMES = ['alice', 'bob', 'carol']
 const PRELOADS = ['same-as-local/moved-file-times.js', 'year/moved-clock.js']
+/** Subtracts seconds from the modification times below the current directory, to the nanosecond. A daemon may delete files meanwhile. */
+const BACKDATE = `import contextlib, os, sys
+for path in [os.path.join(root, name) for root, _, names in os.walk(".") for name in names]:
+    with contextlib.suppress(FileNotFoundError):
+        time = os.lstat(path).st_mtime_ns - int(sys.argv[1]) * 10**9
+        os.utime(path, ns=(time, time), follow_symlinks=False)`
 
 /** The machines of three members, with default settings, and a shared directory through which a job is held midway. */
 export class Lab {
@@ -65,6 +72,8 @@ export class Lab {
 
   /** Moves a machine's clock ahead, and waits until its daemon has noticed. */
   async moveClock(machine: number, seconds: number): Promise<void> {
+    // The existing files must keep the times that roost sees (moved-file-times.js), also in a worker's spare copies.
+    execFileSync('python3', ['-c', BACKDATE, String(seconds)], { cwd: this.grid.owners[machine]!.home })
     this.#offsetsS[machine]! += seconds
     this.#writeClock(machine)
     const nowMs = Date.now() + this.#offsetsS[machine]! * 1_000

@@ -81,7 +81,8 @@ class Player {
     if (step.type === 'run') return this.#playRun(step)
     if (step.type === 'scenario') return this.#playScenario(step)
     if (step.type === 'edit') await this.#desk.edit(step.command)
-    else if (step.type === 'clock') await this.#moveClocks(step.machines, step.seconds)
+    else if (step.type === 'clock')
+      await Promise.all(step.machines.map((machine) => this.#lab.moveClock(machine, step.seconds)))
     else this.#desk.move(step.to)
     return []
   }
@@ -109,11 +110,6 @@ class Player {
       'roost said:',
       ...player.transcript.slice(-NOTES_CHARS_MAX).split('\n'),
     ]
-  }
-
-  async #moveClocks(machines: readonly number[], seconds: number): Promise<void> {
-    if (machines.includes(0)) this.#desk.backdate(seconds)
-    await Promise.all(machines.map((machine) => this.#lab.moveClock(machine, seconds)))
   }
 
   #compare(run: Run, local: Played, grid: Played): string[] {
