@@ -122,8 +122,7 @@ class Day {
   #scenario(kind: ScenarioKind): Step[] {
     const machines = [0, 1, 2]
     const ahead = this.#dealer.deal('clocks', [[0], [1], [2], [1, 2], [0, 2], [], [], [], [], []])
-    // Wrong clocks mislead make (see the tests marked `fails` in test/aem/data/merge), so only a long day combines the two.
-    const scenario = generateScenario(kind, this.#dealer, { usesMake: this.#isLong || ahead.length === 0 })
+    const scenario = generateScenario(kind, this.#dealer)
     if (ahead.length === 0) return [scenario]
     const seconds = this.#dealer.about(SKEW_S_MAX)
     const behind = machines.filter((machine) => !ahead.includes(machine))

@@ -251,14 +251,8 @@ const SCENARIOS = {
 export type ScenarioKind = keyof typeof SCENARIOS
 export const SCENARIO_KINDS = Object.keys(SCENARIOS) as ScenarioKind[]
 
-/** Without `usesMake`, the program is compiled from scratch, so that no result depends on file times. */
-export function generateScenario(
-  kind: ScenarioKind,
-  dealer: Dealer,
-  { usesMake }: { readonly usesMake: boolean },
-): Scenario {
-  const build = usesMake ? BUILD : 'cc -o app.pt src/*.c && ./app.pt'
+export function generateScenario(kind: ScenarioKind, dealer: Dealer): Scenario {
   const filled = (action: Action): Action =>
-    'command' in action ? { ...action, command: dealer.fill(action.command).replace(BUILD, () => build) } : action
+    'command' in action ? { ...action, command: dealer.fill(action.command) } : action
   return { type: 'scenario', kind, actions: [...SCENARIOS[kind](dealer), COMPARE].map(filled) }
 }

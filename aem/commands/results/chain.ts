@@ -16,7 +16,7 @@ import { findJob, itemFileOf, requestJson, shortId, type Submittable } from '../
 import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
 import { ownPlan } from './plan.ts'
-import { isSubmitDirectory, requireSameBranch } from './submit-directory.ts'
+import { isSubmitDirectory, requireSameBranch, uploadFor } from './submit-directory.ts'
 
 /** How many jobs with a singleton's name are checked for its folder. */
 const NAMESAKES_COUNT_MAX = 10
@@ -53,8 +53,12 @@ export async function withEarlierResults(
       continue
     }
     const advice = `return there, or first take its results here with \`roost get ${shortId(id)} --force\``
-    if (!pipeline?.includes(id) && !new Journal(context.stateDir, directory).hasFetched(id))
-      requireSameBranch(context, plan, directory, advice)
+    const upload = pipeline?.includes(id) ? undefined : uploadFor(context.stateDir, plan)
+    if (upload) {
+      const journal = new Journal(context.stateDir, directory)
+      if (!journal.hasFetched(id)) requireSameBranch(context, plan, directory, advice)
+      journal.recordReadTime(submittedIdOf(plan.id), upload.readAtMs)
+    }
     const isPaired = on === 'corresponding' && array !== undefined && plan.isArray
     for (const earlier of plan.after ?? []) results.add(isPaired ? earlier : earlierJobFor(earlier))
     results.add(isPaired ? plan.id + SAME_ELEMENT : plan.id)

@@ -138,6 +138,7 @@ export async function fetchResults(
     force,
     umask,
     hasBases: job.updates,
+    sentAtMs: sentAtMsOf(job, journal),
     inspectedCountMax: listing.entries.length + 1,
     suffix: isMerged || updates ? suffixOf(plan.id) : undefined,
     followsLinks: !isMerged && selection?.outputs !== undefined,
@@ -206,11 +207,21 @@ function suffixOf(id: string): string {
   return `.roost-${shortId(id)}`
 }
 
+/** A job also got the results of the jobs that it built on. */
+function sentAtMsOf({ upload, after, wasUploadedHere }: ReturnType<typeof jobOf>, journal: Journal): number {
+  const parents = after.map((job) => journal.jobRecordOf(job)?.lastWriteMs ?? 0)
+  return Math.min(Date.now(), Math.max(wasUploadedHere ? upload.readAtMs : 0, ...parents))
+}
+
 function parentsOf({ id, after = [] }: ResultPlan): string[] {
   return after.map((job) => earlierJobFor(job, parseElementId(id)?.element))
 }
 
-function jobOf(context: CommandContext, plan: ResultPlan, journal: Journal): Omit<FetchedJob, 'updates'> {
+function jobOf(
+  context: CommandContext,
+  plan: ResultPlan,
+  journal: Journal,
+): Omit<FetchedJob, 'updates'> & { readonly wasUploadedHere: boolean } {
   const { id, units, folder, submittedAtMs } = plan
   const repeated = new Map<string, boolean>()
   const upload = uploadFor(context.stateDir, plan)
@@ -224,6 +235,7 @@ function jobOf(context: CommandContext, plan: ResultPlan, journal: Journal): Omi
     units,
     after: parentsOf(plan),
     upload: upload ?? unrecorded,
+    wasUploadedHere: upload !== undefined,
     wasSentFromHere: upload && hasAllBases ? (name) => !isOutside(name) : undefined,
     repeats(job) {
       if (!repeated.has(job)) repeated.set(job, rerunsOf(context, submittedIdOf(job)).includes(submittedIdOf(id)))

@@ -2,7 +2,13 @@ import { posix } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isScratch, shownNameOf } from '../../data/disk/index.ts'
-import { listResults, type Listing, type ResultEntry, type Selection } from '../../data/results/index.ts'
+import {
+  listResults,
+  type FileEntry,
+  type Listing,
+  type ResultEntry,
+  type Selection,
+} from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { shortId, showJob, unitName } from '../../client/index.ts'
 import { sizeText } from '../../../lib/terminal/index.ts'
@@ -154,7 +160,12 @@ function list(context: CommandContext, plan: ResultPlan, listings: readonly List
   const isSeveral = plan.isArray || plan.unitsCount > 1 || shown.some(({ unit }) => unit.index > 0)
   if (rows.length > 0) context.output.table(rows, [...(isSeveral ? [source] : []), 'status', 'size', 'path'])
   const files = shown.map(({ unit, entry }) => {
-    const { base: _base, isDeclared: _isDeclared, ...fields } = entry
+    const {
+      base: _base,
+      isDeclared: _isDeclared,
+      hasWorkerTime: _time,
+      ...fields
+    } = entry as ResultEntry & Pick<FileEntry, 'hasWorkerTime'>
     return { ...unitFields(unit), ...fields, name: shownNameOf(entry.name), status: statusOf(entry) }
   })
   report.addListing(plan, listing)

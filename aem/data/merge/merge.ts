@@ -15,6 +15,7 @@ import {
   type ResultUnit,
 } from '../results/index.ts'
 import { UnitGroups, DivertedGroups, partsOfDatabase, repositoryOf } from './groups.ts'
+import { ResultTimes } from './result-times.ts'
 import { decide, decideAsOne, type Action, type Origin, type PathState } from './rules.ts'
 
 /** Stands for contents that equal no others. */
@@ -43,6 +44,8 @@ export type Result = Pick<ListedEntry, 'entry' | 'unit'>
 export interface MergeOptions extends Omit<DestinationOptions, 'policy'> {
   /** Whether the job got its files from this tree. Otherwise its bases say nothing about them. */
   readonly hasBases: boolean
+  /** A time that is no older than any file that the job got, by the clock of the tree's other files. */
+  readonly sentAtMs?: number | undefined
   /** Leaves out a result that conflicts, instead of giving it the suffix. */
   readonly dropsConflicts?: boolean
 }
@@ -63,6 +66,7 @@ export class Merge {
   readonly destination: Destination
   /** The files that both sides have changed. */
   readonly conflicts = new Map<string, Conflict>()
+  readonly times: ResultTimes
   readonly diverted = new DivertedGroups()
   readonly removed = new Set<string>()
   /** The files that the job deleted, and that stay because they have changed or have no copy. */
@@ -87,11 +91,13 @@ export class Merge {
   constructor(root: string, tree: Tree, options: MergeOptions) {
     this.#tree = tree
     this.#options = options
+    this.times = new ResultTimes(options.sentAtMs ?? 0)
     const resultOf = (entry: ResultEntry): Result => ({ entry, unit: this.#units.get(entry)! })
     this.destination = new Destination(root, {
       ...options,
       policy: {
         decide: (local, entry, digest) => this.#decideFile(local, resultOf(entry), digest),
+        timeOf: (entry) => this.times.timeOf(entry),
         divert: (name) => this.diverted.rename(name, options.suffix ?? ''),
         setAside: (local) => this.#setAside(local),
         displace: (local, entry) => void (tree.release(local, entry) || options.force || this.#setAside(local)),
@@ -112,6 +118,7 @@ export class Merge {
       const { entry, unit } = listed
       if (slice.isOver) await slice.next()
       this.#unitGroups.see(listed)
+      this.times.see(entry)
       if (!unit.hasExited || isGap(entry)) isWhole = false
       if (entry.type === 'cache' || entry.type === 'skipped' || this.#isSettled(listed)) continue
       if (this.#options.suffix === undefined || this.#unitGroups.variantRootOf(listed) !== undefined) continue
@@ -120,6 +127,7 @@ export class Merge {
       const mayBePart = local?.isDatabase || entry.type === 'deleted' || mainFileOf(entry.name) !== entry.name
       if (mayBePart && !databases.has(entry.name)) databases.set(entry.name, listed)
     }
+    this.times.settle()
     for (const main of new Set([...databases.keys()].map(mainFileOf))) await this.#planDatabase(main, databases)
     this.#isWhole = isWhole
   }

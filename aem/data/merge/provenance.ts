@@ -12,6 +12,8 @@ const name = shape.text(4_096)
 export const provenanceShape = shape.record({
   /** The first jobs of `stage.results`, as far as all their results have been merged into the folder. */
   merged: shape.list(shape.text(64), EARLIER_JOBS_MAX),
+  /** When the folder was read for the jobs of `stage.results`, by the clock of its files. */
+  readTimes: shape.list(shape.record({ job: shape.text(64), atMs: shape.real }), EARLIER_JOBS_MAX),
   /** The paths at which the folder may nevertheless lack their results, through no edit of the user's. */
   open: shape.list(name, ENTRIES_COUNT_MAX),
   /** The files that are results, and not edits, as long as they have these contents. */
@@ -22,7 +24,7 @@ export const provenanceShape = shape.record({
 
 export type Provenance = ShapeOf<typeof provenanceShape>
 
-export const NO_PROVENANCE: Provenance = { merged: [], open: [], results: [], edited: [] }
+export const NO_PROVENANCE: Provenance = { merged: [], readTimes: [], open: [], results: [], edited: [] }
 
 /** Describes a folder to a job that starts from `references`. `sent` has the paths that go into its snapshot. */
 export async function provenanceOf(
@@ -59,7 +61,11 @@ export async function provenanceOf(
     if (isResult && !isLeftOut && record.digest) results.push({ name: path, digest: record.digest })
     if (!isResult && unmergedRuns.has(job) && !record.isProvisional) edited.push({ name: path, job })
   }
-  return { merged, open: [...open], results, edited }
+  const readTimes = [...runs].flatMap((job) => {
+    const atMs = journal.readTimeOf(job)
+    return atMs === undefined ? [] : { job, atMs }
+  })
+  return { merged, readTimes, open: [...open], results, edited }
 }
 
 /** Returns whether a path still has what a job put there. */

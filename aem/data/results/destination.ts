@@ -25,6 +25,8 @@ export interface ReplacePolicy {
   decide(local: LocalFile, entry: FileEntry | LinkEntry, digest: string): Decision
   /** Called when a local file has the contents of a result. `previous` is what had the name before. */
   record?(name: string, digest: string, entry: FileEntry | LinkEntry, previous: LocalFile | undefined): void
+  /** Returns a result's modification time. Default: its own, unless that is in the future. */
+  timeOf?(entry: FileEntry): number
   /** Returns another name for a result that must not take its own, even if that is free. */
   divert?(name: string): string | undefined
   /** Renames a local file, once the result that takes its name has arrived. */
@@ -144,7 +146,7 @@ export class Destination {
       commit: async () => {
         if (failure !== undefined) throw failure
         file ??= open()
-        setAttributes(file.fd, entry)
+        this.#setAttributes(file.fd, entry)
         const placement = await this.#place(name, entry, hash.digest('hex'), file.path)
         isMoved = placement.outcome === 'written'
         return placement
@@ -218,7 +220,7 @@ export class Destination {
       if (local?.digest === digest) {
         const isSuperseded = decision === 'take' || decision === 'set-aside'
         if (isSuperseded && entry.type === 'file' && local.stats.isFile())
-          setAttributes(path, { ...entry, mode: ownMode || entry.mode })
+          this.#setAttributes(path, entry, ownMode || entry.mode)
         policy.record?.(name, digest, entry, local)
         return { name, outcome: 'unchanged' }
       }
@@ -228,7 +230,7 @@ export class Destination {
       if (temporary !== undefined) {
         if (local && decision === 'set-aside') policy.setAside?.(local)
         else if (local) policy.displace?.(local, entry)
-        if (ownMode && (ownMode & 0o777) !== entry.mode) setAttributes(temporary, { ...entry, mode: ownMode })
+        if (ownMode && (ownMode & 0o777) !== entry.mode) this.#setAttributes(temporary, entry, ownMode)
         fs.renameSync(temporary, path)
         this.#inspected.delete(name)
         policy.record?.(name, digest, entry, local)
@@ -237,6 +239,10 @@ export class Destination {
       return { name, outcome: 'written' }
     }
     return { name: wanted, outcome: 'refused' }
+  }
+
+  #setAttributes(file: string | number, entry: FileEntry, mode = entry.mode): void {
+    setAttributes(file, mode, this.#options.policy.timeOf?.(entry) ?? Math.min(entry.mtimeMs, Date.now()))
   }
 
   /** Removes the copy that an earlier conflict left, now that the same contents have their own name. */
@@ -303,10 +309,8 @@ function* alternativesTo(name: string, suffix: string): Generator<string, never,
   for (let count = 1; ; count++) yield withSuffix(name, count === 1 ? suffix : `${suffix}-${count}`)
 }
 
-function setAttributes(file: string | number, { mode, mtimeMs }: FileEntry): void {
-  const nowMs = Date.now()
-  // A worker's clock may be ahead, and build tools object to files from the future.
-  const [accessS, modificationS] = [nowMs / 1_000, Math.min(mtimeMs, nowMs) / 1_000]
+function setAttributes(file: string | number, mode: number, mtimeMs: number): void {
+  const [accessS, modificationS] = [Date.now() / 1_000, mtimeMs / 1_000]
   try {
     if (typeof file === 'number') {
       fs.fchmodSync(file, safeMode(mode))

@@ -29,6 +29,8 @@ export interface FileEntry extends Named {
   readonly bytes: number
   readonly mode: number
   readonly mtimeMs: number
+  /** Set if `mtimeMs` is from the worker's clock, and not one that a program such as tar has restored. */
+  readonly hasWorkerTime?: boolean
   readonly sha256?: string
   /** Set in a backup that had no room for the contents. */
   readonly isOmitted?: boolean
@@ -87,7 +89,14 @@ const named = {
 }
 
 export const resultEntry: Shape<ResultEntry> = shape.union({
-  file: shape.record({ ...named, ...stamp, mode, sha256: shape.optional(shape.text(64)), isOmitted: flag }),
+  file: shape.record({
+    ...named,
+    ...stamp,
+    mode,
+    sha256: shape.optional(shape.text(64)),
+    isOmitted: flag,
+    hasWorkerTime: flag,
+  }),
   link: shape.record({ ...named, target: text }),
   directory: shape.record({ ...named, mode }),
   deleted: shape.record(named),

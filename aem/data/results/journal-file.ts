@@ -14,7 +14,7 @@ const UNSAVED_COUNT_MAX = 200
 
 /**
  * A fetched file or link, or a directory if the name ends with a slash. A job whose results were all fetched has a
- * record named `/JOB`, one that was fetched in part `/JOB.part`, and an upload of the directory one named `/SNAPSHOT`.
+ * record named `/JOB`, one that was fetched in part `/JOB.part`, one with a successor `/JOB.read`, and an upload of the directory one named `/SNAPSHOT`.
  * Older records lack the optional fields, apart from `digest` and `after`.
  */
 export interface JournalRecord {

@@ -137,6 +137,17 @@ export class Journal implements EarlierResults {
     this.save()
   }
 
+  /** Notes when the directory was read for a job, whose successors know it only by its id. */
+  recordReadTime(job: JobId, readAtMs: number): void {
+    if (this.readTimeOf(job) === readAtMs) return
+    this.add({ name: `/${job}.read`, job, readAtMs })
+    this.save()
+  }
+
+  readTimeOf(job: JobId): number | undefined {
+    return this.#own.records.get(`/${job}.read`)?.readAtMs
+  }
+
   /** Returns the upload of a snapshot from this directory, under whatever name it had then. */
   uploadOf(snapshot: string): Upload | undefined {
     return this.#own.records.get(`/${snapshot}`)?.upload

@@ -217,7 +217,8 @@ export function changeOf(work: string, found: Found, before: Stamp | undefined):
   if (stats.isDirectory()) return before && isDirectory(before) ? undefined : { type: 'directory', name, mode, ...base }
   if (before && stampOf(found).every((value, at) => value === before[at] || (at === INODE_AT && before[at] === 0)))
     return undefined
-  if (stats.isFile()) return { type: 'file', name, bytes: stats.size, mode, mtimeMs: stats.mtimeMs, ...base }
+  const time = stats.birthtimeMs > 0 && stats.mtimeMs >= stats.birthtimeMs && { hasWorkerTime: true }
+  if (stats.isFile()) return { type: 'file', name, bytes: stats.size, mode, mtimeMs: stats.mtimeMs, ...time, ...base }
   if (target === undefined) return { type: 'skipped', name, reason: 'it is not a regular file', isError: false }
   // `ln -s "$PWD/a" b` must still work once the files have left the sandbox.
   const current = currentPath(target, work)

@@ -2,6 +2,7 @@ import { lutimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { visitAll } from '../../execution/index.ts'
 import { diskPath, TimeSlice } from '../../data/folders/index.ts'
+import type { Merge } from '../../data/merge/index.ts'
 import { hasBuildFile, type Destination, type PagedListing } from '../../data/results/index.ts'
 
 /** Covers the precision that a modification time loses when it is set. */
@@ -37,20 +38,18 @@ export class FolderEdits {
   }
 
   /** Takes account of a job whose results have been applied. */
-  async add(listing: PagedListing, submittedAtMs: number): Promise<void> {
+  async add(listing: PagedListing, { times, conflicts }: Merge, readAtMs: number): Promise<void> {
     if (this.#edits.size === 0) return
-    const [slice, nowMs] = [new TimeSlice(), Date.now()]
-    let lastWriteMs = 0
+    const [slice, lastWriteMs] = [new TimeSlice(), times.lastMs]
     for (const { entry } of listing) {
       if (slice.isOver) await slice.next()
-      if (entry.type !== 'file') continue
-      lastWriteMs = Math.max(lastWriteMs, Math.min(entry.mtimeMs, nowMs))
+      if (entry.type !== 'file' || conflicts.has(entry.name)) continue
       // The file is a result that was fetched, or has just been replaced by one.
       const edit = this.#edits.get(entry.name)
-      if (edit && edit.mtimeMs <= entry.mtimeMs + MTIME_TOLERANCE_MS) this.#edits.delete(entry.name)
+      if (edit && edit.mtimeMs <= times.timeOf(entry) + MTIME_TOLERANCE_MS) this.#edits.delete(entry.name)
     }
     for (const edit of this.#edits.values())
-      if (submittedAtMs < edit.mtimeMs && edit.mtimeMs <= lastWriteMs)
+      if (readAtMs < edit.mtimeMs && edit.mtimeMs <= lastWriteMs)
         edit.laterMs = Math.max(edit.laterMs ?? 0, Math.ceil(lastWriteMs) + 1)
   }
 

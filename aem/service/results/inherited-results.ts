@@ -81,7 +81,9 @@ export async function inheritResults(
   }
   const edits = new FolderEdits(sandbox.work)
   if (order.folder?.here && outlines.size > 0)
-    await edits.scan(Math.min(...[...outlines.values()].map(({ submittedAtMs }) => submittedAtMs)))
+    await edits.scan(
+      Math.min(...[...outlines].map(([id, { submittedAtMs }]) => tree.readTimes.get(id) ?? submittedAtMs)),
+    )
   const listings: PagedListing[] = []
   for (const [at, jobId] of pending.entries()) {
     if (!order.overlay && !outlines.has(submittedIdOf(jobId))) continue
@@ -141,11 +143,13 @@ async function apply(
   sandbox: Sandbox,
   { listings, outlines, edits, tree }: Chain,
 ): Promise<string[]> {
+  const readAtMs = tree.readTimes.get(submittedIdOf(jobId))
   await tree.begin(started, listing, overlay ? [] : listings)
   const merge = new Merge(sandbox.work, tree, {
     suffix: `.roost-${jobId.slice(0, 10)}`,
     force: Boolean(overlay),
     hasBases: true,
+    sentAtMs: readAtMs,
     dropsConflicts: true,
   })
   await merge.plan(listing)
@@ -162,7 +166,7 @@ async function apply(
     [...merge.conflicts.keys()].map((name) => `wrote ${JSON.stringify(name)}, but this job gets your own version`),
     [...merge.undeleted].map((name) => `deleted ${JSON.stringify(name)}, but this job gets another version`),
   )
-  if (!overlay) await edits.add(listing, outlines.get(submittedIdOf(jobId))!.submittedAtMs)
+  if (!overlay) await edits.add(listing, merge, readAtMs ?? outlines.get(submittedIdOf(jobId))!.submittedAtMs)
   listings.push(listing)
   return warnings.flat()
 }

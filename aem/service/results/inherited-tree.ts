@@ -20,6 +20,8 @@ const PROVENANCE_BYTES_MAX = 256 * 1024 ** 2
 export class InheritedTree implements Tree {
   /** The files that have arrived, with their digests. The caller empties it. */
   readonly arrived: [name: string, sha256: string][] = []
+  /** When the folder was read for each job or whole array, as far as that is known. */
+  readonly readTimes: ReadonlyMap<JobId, number>
   readonly #sandbox: string
   readonly #runs: readonly JobId[]
   readonly #outlines: Outlines
@@ -37,6 +39,7 @@ export class InheritedTree implements Tree {
     const provenance = readProvenance(join(sandbox, PROVENANCE_NAME))
     const { merged, open, results, edited } = provenance
     this.#goesByTimes = hasFormerDefaults && provenance === NO_PROVENANCE
+    this.readTimes = new Map(provenance.readTimes.map(({ job, atMs }) => [job, atMs]))
     this.#sandbox = sandbox
     this.#runs = jobIds.map(submittedIdOf)
     this.#outlines = outlines

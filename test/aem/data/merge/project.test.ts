@@ -13,8 +13,9 @@ import {
   utimesSync,
 } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { recordBaseline, Selector } from '../../../../aem/execution/results/index.ts'
+import { CLOCK_TICK_MS, recordBaseline, Selector } from '../../../../aem/execution/results/index.ts'
 import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
 import { folderWith, noise } from '../folders/fixture.ts'
 import { treeOf } from '../results/tree.ts'
@@ -357,53 +358,55 @@ describe('a database with a log', () => {
   })
 })
 
-// make compares times that come from several machines, and takes an outdated target for current if their clocks differ.
-// The tests marked `fails` state the right behaviour. Remove the mark once times are translated between machines.
-describe('a changed source is newer than what was built from it before', () => {
-  const date = (folder: string, name: string, seconds: number): void =>
-    utimesSync(join(folder, name), new Date(), new Date(Date.now() + seconds * 1_000))
-  const leadMsIn = (folder: string): number =>
-    statSync(join(folder, 'source')).mtimeMs - statSync(join(folder, 'target')).mtimeMs
+// make compares times that come from several machines.
+describe.for([-25, 0, 25])(
+  'with clocks %i s apart, a changed source is newer than what was built from it before',
+  (seconds) => {
+    const date = (folder: string, name: string, afterS: number): void =>
+      utimesSync(join(folder, name), new Date(), new Date(Date.now() + afterS * 1_000))
+    const leadMsIn = (folder: string): number =>
+      statSync(join(folder, 'source')).mtimeMs - statSync(join(folder, 'target')).mtimeMs
 
-  async function rewriteSource(workerAheadS: number): Promise<number> {
-    date(write({ source: 'old', target: 'old' }), 'target', -10)
-    const job = await run({ source: 'new' })
-    date(job.sandbox, 'source', workerAheadS)
-    await project.fetch(job)
-    return leadMsIn(project.folder)
-  }
+    /** Moves the user's clock. The job's files get the real time. */
+    function moveClock(): void {
+      vi.setSystemTime(Date.now() + seconds * 1_000)
+      onTestFinished(() => void vi.useRealTimers())
+    }
 
-  async function buildAndRewriteSource(workerAheadS: number): Promise<number> {
-    const job = await run({ target: 'old', source: 'new' })
-    date(job.sandbox, 'target', workerAheadS - 2)
-    date(job.sandbox, 'source', workerAheadS - 1)
-    // The order in which the files arrive must not help.
-    vi.setSystemTime(Date.now())
-    onTestFinished(() => void vi.useRealTimers())
-    await project.fetch(job)
-    return leadMsIn(project.folder)
-  }
+    test('if the job rewrote it', async () => {
+      moveClock()
+      date(write({ source: 'old', target: 'old' }), 'target', -10)
+      await project.fetch(await run({ source: 'new' }))
+      expect(leadMsIn(project.folder)).toBeGreaterThan(0)
+    })
 
-  async function editDuringParent(leaderAheadS: number): Promise<number> {
-    write({ source: 'old' })
-    const parent = await run({ target: 'old' }, { submittedAtMs: Date.now() + (leaderAheadS - 10) * 1_000 })
-    date(write({ source: 'new' }), 'source', -5)
-    return leadMsIn((await project.submit({ after: [parent] })).sandbox)
-  }
+    test('if the job built it first', async () => {
+      moveClock()
+      const job = await run({ target: 'old' })
+      await pause(2 * CLOCK_TICK_MS)
+      folderWith({ source: 'new' }, job.sandbox)
+      await project.fetch(job)
+      expect(leadMsIn(project.folder)).toBeGreaterThan(0)
+    })
 
-  test.for([rewriteSource, buildAndRewriteSource, editDuringParent])('if the clocks agree (%#)', async (play) => {
-    expect(await play(0)).toBeGreaterThan(0)
-  })
+    test('in a later job, if the user edited it while the first ran', async () => {
+      write({ source: 'old' })
+      const parent = await project.submit({ submittedAtMs: Date.now() + seconds * 1_000 })
+      for (const [files, folder] of [
+        [{ source: 'new' }, project.folder],
+        [{ target: 'old' }, parent.sandbox],
+      ] as const) {
+        await pause(2 * CLOCK_TICK_MS)
+        folderWith(files, folder)
+      }
+      expect(leadMsIn((await project.submit({ after: [parent] })).sandbox)).toBeGreaterThan(0)
+    })
+  },
+)
 
-  test.fails("if the worker's clock is behind", async () => {
-    expect(await rewriteSource(-25)).toBeGreaterThan(0)
-  })
-
-  test.fails("if the worker's clock is ahead", async () => {
-    expect(await buildAndRewriteSource(25)).toBeGreaterThan(0)
-  })
-
-  test.fails("in a later job, if the clock of the job log's leader is ahead", async () => {
-    expect(await editDuringParent(25)).toBeGreaterThan(0)
-  })
+test('a time that the job has restored stays as it is', async () => {
+  const job = await run({ unpacked: 'old' })
+  utimesSync(join(job.sandbox, 'unpacked'), 1_000, 1_000)
+  await project.fetch(job)
+  expect(statSync(join(project.folder, 'unpacked')).mtimeMs).toBe(1e6)
 })

@@ -70,6 +70,8 @@ export class Project {
     const description = { stage: { here: true, in: named, results } } as never
     const job = { description, directory: this.folder, sentResults: new Set() } as never
     const [cache, journal] = [new HashCache(undefined, ''), journalOf(this.#context, job)!]
+    for (const { id: parent, snapshot } of after)
+      journal.recordReadTime(parent, journal.uploadOf(snapshot)?.readAtMs ?? 0)
     const selection = await selectJobFiles(this.#context, job, [{ name: '.', file: this.folder }], { cache, journal })
     using provenance = await writeProvenance(journal, description, selection)
     const local = new LocalSnapshot(cache, { chunking })
