@@ -3,7 +3,7 @@ import { posix } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { HOME_ROOT, isSafeName, isWithin, SCRATCH_ROOTS, shownNameOf, TMP_ROOT } from '../../data/disk/index.ts'
-import { listResults, type Listing, type ResultSource } from '../../data/results/index.ts'
+import { listResults, type Listing, type ListLine, type ResultSource } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { fetchResults } from './fetch.ts'
 import { unitDirectory } from './plan.ts'
@@ -69,14 +69,16 @@ export async function fetchScratch(
   const directories = new Map(plan.units.map((unit) => [unit.unitId, merge ? '' : unitDirectory(plan, unit)]))
   const originalNames = new Map<string, string>()
   const unmatched = new Set(paths)
+  const unavailable = new Set<string>()
   const source: ResultSource = {
     async *list(request) {
       for await (const line of original.list({ ...request, paths: paths.length > 0 ? paths : SCRATCH_ROOTS })) {
         if (line.type !== 'entry') {
-          yield line
+          yield line.type === 'end' && unavailable.has(line.unitId) ? noBackupOf(line.unitId) : line
           continue
         }
         const { entry, unitId, matched = [] } = line
+        if (entry.type === 'file' && entry.isOmitted) unavailable.add(unitId)
         const isFetched = entry.type === 'file' || entry.type === 'link'
         const name = isFetched ? localNameOf(entry.name, directories.get(unitId)) : shownNameOf(entry.name)
         originalNames.set(name, entry.name)
@@ -90,6 +92,17 @@ export async function fetchScratch(
   const selection = paths.length > 0 ? { paths: paths.map(shownNameOf) } : {}
   await fetchResults(context, plan, { ...options, merge: true, updates: true, selection, source }, report)
   if ([...unmatched].some((path) => isWithin(path, TMP_ROOT))) context.output.progress(UNISOLATED_NOTE)
+}
+
+function noBackupOf(unitId: string): ListLine {
+  const error = new RoostError(
+    'RESULTS_UNAVAILABLE',
+    'files in HOME and /tmp have no backup, and their machine does not serve them',
+    {
+      hint: 'if it is off, start it and try again; `roost show JOB` names it',
+    },
+  )
+  return { type: 'error', unitId, error: error.toJSON() }
 }
 
 /** Returns the plan for a job's scratch files. They belong to no folder, and every node of a job with tasks has its own. */

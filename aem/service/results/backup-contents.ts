@@ -13,27 +13,22 @@ export interface BackupContents {
   /** The files whose contents are stored. A file that is both changed and declared is stored once. */
   readonly files: Iterable<FileEntry>
   readonly filesBytes: number
-  /** Whether every file fits and could be read. Scratch files do not count, because they are often large and unwanted. */
+  /** Whether every file fits and could be read. */
   readonly isComplete: boolean
 }
 
 /**
- * Chooses the smallest files that fit into `bytesMax`, and hashes them. Scratch files get only the room that the others
- * and `reservedBytes` leave.
+ * Chooses the smallest files that fit into `bytesMax`, and hashes them. Scratch files are only listed, because programs keep
+ * tokens there, and the backup may go to any member's machine.
  */
-export async function fitFiles(results: UnitResults, bytesMax: number, reservedBytes = 0): Promise<BackupContents> {
+export async function fitFiles(results: UnitResults, bytesMax: number): Promise<BackupContents> {
   const [listed, table, slice] = [await results.entries(), new FileTable(), new TimeSlice()]
-  let mainCount = 0
   for (const entry of listed) {
-    if (entry.type === 'file') table.set(entry.name, entry.bytes)
-    if (entry.type === 'file' && !isScratch(entry.name)) mainCount = table.sizes.length
+    if (entry.type === 'file' && !isScratch(entry.name)) table.set(entry.name, entry.bytes)
     if (slice.isOver) await slice.next()
   }
   const { sizes } = table
-  const fits = new Uint8Array(sizes.length)
-  fits.set(chooseSmallest(sizes.subarray(0, mainCount), bytesMax))
-  const mainBytes = sizes.reduce((sum, bytes, at) => sum + bytes * fits[at]!, 0)
-  fits.set(chooseSmallest(sizes.subarray(mainCount), bytesMax - mainBytes - reservedBytes), mainCount)
+  const fits = chooseSmallest(sizes, bytesMax)
   const hashes = Buffer.alloc(sizes.length * SHA256_BYTES)
   const failures = new Map<number, string>()
   const [entries, files] = [new EntryList(), new EntryList()]
@@ -60,9 +55,12 @@ export async function fitFiles(results: UnitResults, bytesMax: number, reservedB
     return { ...file, sha256: hashes.toString('hex', at * SHA256_BYTES, (at + 1) * SHA256_BYTES) }
   }
   for (const found of listed) {
+    if (isScratch(found.name)) {
+      entries.push(found.type === 'file' ? { ...found, isOmitted: true } : found)
+      continue
+    }
     const entry = found.type === 'file' ? await fit(found) : found
-    const isMissing = (entry.type === 'file' && entry.isOmitted) || (entry.type === 'skipped' && entry.isError)
-    if (isMissing && !isScratch(entry.name)) isComplete = false
+    if ((entry.type === 'file' && entry.isOmitted) || (entry.type === 'skipped' && entry.isError)) isComplete = false
     entries.push(entry)
     if (slice.isOver) await slice.next()
   }

@@ -92,8 +92,7 @@ async function pack(
   const shareOf = (stream: OutputStream): number =>
     Math.min(logs[stream].to - logs[stream].from, Math.floor(bytesMax / 4))
   const roomBytes = bytesMax - shareOf('stdout') - shareOf('stderr')
-  const logsRestBytes = OUTPUT_STREAMS.reduce((sum, name) => sum + logs[name].to - logs[name].from - shareOf(name), 0)
-  const { entries, files, filesBytes, isComplete: hasAllFiles } = await fitFiles(results(), roomBytes, logsRestBytes)
+  const { entries, files, filesBytes, isComplete: hasAllFiles } = await fitFiles(results(), roomBytes)
   let [left, isComplete] = [roomBytes - filesBytes, hasAllFiles]
   for (const stream of OUTPUT_STREAMS) {
     const log = logs[stream]

@@ -40,8 +40,8 @@ test('only absolute paths select scratch files, in a sandbox and in its backup',
       expect(await list(source, selection)).toEqual(['directory tmp', 'file tmp/d.pt', 'directory ~', 'file ~/c.pt'])
     expect(await list(source, ALL)).toEqual(['file /tmp/b.pt', 'file /~/runs/a.pt'])
     expect(await list(source, { paths: ['/~/**/*.pt'] })).toEqual(['file /~/runs/a.pt'])
-    expect(await text(source.read('/~/runs/a.pt', 9))).toBe('home')
   }
+  expect(await text(results.read('/~/runs/a.pt', 9))).toBe('home')
 })
 
 test('caches and credentials are fetched only by name, and are not backed up', async () => {
@@ -78,11 +78,11 @@ test("roost's own files are not listed, and nothing outside the scratch files ca
     await expect(text(results.read(name, 9)), name).rejects.toMatchObject({ code: 'RECORD_NOT_FOUND' })
 })
 
-test('scratch files displace neither results nor logs from a backup, and leave it complete', async () => {
+test('a backup is complete without the contents of scratch files', async () => {
   const { directory, backUp } = unitWith({ a: 'x'.repeat(10), b: 'x'.repeat(20) }, { result: 'x'.repeat(45) })
   writeFileSync(directory.stream('stdout'), 'x'.repeat(40))
   const { backup, isComplete } = await backUp(100)
-  expect(['result', '/tmp/a', '/tmp/b'].map((name) => backup.sizeOf(name))).toEqual([45, 10, undefined])
+  expect(['result', '/tmp/a', '/tmp/b'].map((name) => backup.sizeOf(name))).toEqual([45, undefined, undefined])
   expect([await text(backup.log('stdout', 0)), isComplete]).toEqual(['x'.repeat(40), true])
 })
 
