@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import fs, { closeSync, linkSync, lstatSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
@@ -279,7 +280,10 @@ test('every unit gets its folder, and has the results that two full scans would 
       expect(fs.existsSync(join(work, 'staged'))).toBe('inputs' in order)
       expect(fs.existsSync(join(work, ENVIRONMENT_ARCHIVE))).toBe(!('envFrom' in order))
       const scanned = { path: folderWith({}), work }
-      await recordBaseline(scanned)
+      const isSentFile = (name: string): boolean => name !== 'staged' && lstatSync(join(work, name)).isFile()
+      await recordBaseline(scanned, (name) =>
+        isSentFile(name) ? hash('sha256', readFileSync(join(work, name))) : undefined,
+      )
       edit(work, byUnit, clock)
       const expected = await sorted(scanned)
       // A restarted daemon has only the stored baseline.
