@@ -30,6 +30,7 @@ export {
   type Manifest,
   type SnapshotPart,
 } from './manifest.ts'
+export { pastTimesFor, TIME_STEP_MS } from './future-times.ts'
 export { TimeSlice } from './time-slice.ts'
 export {
   BATCH_BYTES_MAX,

@@ -1,7 +1,5 @@
+import { TIME_STEP_MS } from '../folders/index.ts'
 import type { FileEntry, ResultEntry } from '../results/index.ts'
-
-/** The distance between two times that had to move. File systems on Linux keep at least microseconds. */
-const STEP_MS = 0.004
 
 /**
  * Dates one job's results for the machine that receives them, so that make works whatever the worker's clock says. The job
@@ -32,7 +30,7 @@ export class ResultTimes {
   settle(): void {
     const sorted = [...this.#outside].sort((one, other) => one - other)
     const endOf = (timeMs: number): number => (timeMs < this.#fromMs ? this.#fromMs : this.#untilMs)
-    this.#moved = new Map(sorted.map((timeMs, rank) => [timeMs, endOf(timeMs) + (rank + 1) * STEP_MS]))
+    this.#moved = new Map(sorted.map((timeMs, rank) => [timeMs, endOf(timeMs) + (rank + 1) * TIME_STEP_MS]))
     this.lastMs = Math.max(this.lastMs, this.#moved.get(sorted.at(-1) ?? NaN) ?? 0)
   }
 

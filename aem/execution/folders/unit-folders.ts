@@ -266,6 +266,7 @@ export class UnitFolders {
       clone: stored.clone,
       user: confinement?.user,
       signal,
+      keepsFutureTimes: order.earlierJobs !== undefined,
       previous: spare?.copy,
       isPreviousIntact: spare?.isIntact,
     })

@@ -26,6 +26,7 @@ import {
   contentIdOf,
   diskPath,
   parentOf,
+  pastTimesFor,
   positionsIn,
   readTarget,
   TimeSlice,
@@ -47,6 +48,8 @@ export interface CheckoutOptions {
   /** The owner of the files. Default: the daemon's user. */
   readonly user?: UnitUser | undefined
   readonly signal?: AbortSignal
+  /** Leaves times in the future, because earlier results are yet to be dated by the same clock. */
+  readonly keepsFutureTimes?: boolean
   /** The copy that the directory already holds. Without one, it must be empty. */
   readonly previous?: WorkingCopy | undefined
   /** Whether nothing can have written to that copy since it was split off. It is then not scanned again. */
@@ -65,6 +68,8 @@ export class WorkingCopy {
   readonly #stamps: Stamps
   /** What is left of the copy after `split`. */
   #remains: Survey | undefined
+  /** The files that the manifest dates after this have other times on disk. */
+  #exactUntilMs = Infinity
 
   private constructor(manifest: Manifest) {
     this.manifest = manifest
@@ -96,12 +101,32 @@ export class WorkingCopy {
       copy.#stamps.set(at, lstatSync(path))
       if (slice.isOver) await slice.next()
     }
+    const wrongAfterMs = previous ? previous.#exactUntilMs : Infinity
+    await copy.#moveFutureTimes(root, options.keepsFutureTimes ? Infinity : Date.now(), wrongAfterMs, slice)
     return copy
+  }
+
+  /** Dates the files from the future before `nowMs`, and corrects those that an earlier checkout has moved. */
+  async #moveFutureTimes(root: string, nowMs: number, wrongAfterMs: number, slice: TimeSlice): Promise<void> {
+    const { entries, positions } = this.manifest
+    const files = entries.filter(({ type, mtimeMs }) => type === 'file' && mtimeMs > Math.min(nowMs, wrongAfterMs))
+    const moved = pastTimesFor(
+      files.map(({ mtimeMs }) => mtimeMs),
+      nowMs,
+    )
+    if (moved.size > 0) this.#exactUntilMs = nowMs
+    for (const entry of files) {
+      const path = diskPath(`${root}/${entry.path}`)
+      setTime(path, { ...entry, mtimeMs: moved.get(entry.mtimeMs) ?? entry.mtimeMs })
+      this.#stamps.set(positions.get(entry.path)!, lstatSync(path))
+      if (slice.isOver) await slice.next()
+    }
   }
 
   /** Returns this copy with another manifest. The caller removes and restores the entries in which they differ. */
   withManifest(manifest: Manifest): WorkingCopy {
     const copy = new WorkingCopy(manifest)
+    copy.#exactUntilMs = this.#exactUntilMs
     positionsIn(this.manifest, manifest).forEach((from, at) => {
       if (from >= 0) copy.#stamps.copy(at, this.#stamps, from)
     })

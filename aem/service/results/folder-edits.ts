@@ -1,7 +1,7 @@
 import { lutimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { visitAll } from '../../execution/index.ts'
-import { diskPath, TimeSlice } from '../../data/folders/index.ts'
+import { diskPath, pastTimesFor, TimeSlice } from '../../data/folders/index.ts'
 import type { Merge } from '../../data/merge/index.ts'
 import { hasBuildFile, type Destination, type PagedListing } from '../../data/results/index.ts'
 
@@ -64,5 +64,21 @@ export class FolderEdits {
         lutimesSync(diskPath(join(this.#sandbox, name)), new Date(), new Date(laterMs! + rank * stepMs))
       if (slice.isOver) await slice.next()
     }
+  }
+}
+
+/** Dates a sandbox's files from the future in the past, in their order. */
+export async function moveFutureTimes(sandbox: string): Promise<void> {
+  const [nowMs, slice, future] = [Date.now(), new TimeSlice(), new Map<string, number>()]
+  await visitAll(sandbox, '', {
+    see(visit) {
+      if ('stats' in visit && visit.stats.isFile() && visit.stats.mtimeMs > nowMs)
+        future.set(visit.name, visit.stats.mtimeMs)
+    },
+  })
+  const moved = pastTimesFor(future.values(), nowMs)
+  for (const [name, mtimeMs] of future) {
+    lutimesSync(diskPath(join(sandbox, name)), new Date(), moved.get(mtimeMs)! / 1_000)
+    if (slice.isOver) await slice.next()
   }
 }

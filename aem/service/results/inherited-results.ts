@@ -15,7 +15,7 @@ import {
 } from '../../data/results/index.ts'
 import { recordInherited, type Sandbox } from '../../execution/index.ts'
 import { encodeStatement } from '../http/index.ts'
-import { FolderEdits } from './folder-edits.ts'
+import { FolderEdits, moveFutureTimes } from './folder-edits.ts'
 import type { ResultCall } from './held-results.ts'
 import { InheritedTree, jobOf } from './inherited-tree.ts'
 import { withoutReplacedUnits } from './partial-reruns.ts'
@@ -101,6 +101,7 @@ export async function inheritResults(
     warnings.push((await inherit(jobId, signal, step)).map((text) => `job ${jobId}: ${text}`))
   }
   await edits.touch(Destination.forReading(sandbox.work))
+  if (order.folder?.here) await moveFutureTimes(sandbox.work)
   await rm(join(sandbox.work, PROVENANCE_NAME), { force: true })
   return warnings.flat()
 }

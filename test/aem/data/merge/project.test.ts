@@ -404,6 +404,22 @@ describe.for([-25, 0, 25])(
   },
 )
 
+test.for([false, true])(
+  'files from the future keep their order, and are older than what the job writes (chained: %s)',
+  async (isChained) => {
+    const after = isChained ? [await run({ other: '' })] : []
+    write({ first: '', second: '' })
+    for (const [at, name] of ['first', 'second'].entries()) utimesSync(join(project.folder, name), 0, 4e9 + at)
+    const job = await project.submit({ after })
+    await pause(2 * CLOCK_TICK_MS)
+    folderWith({ third: '' }, job.sandbox)
+    const [first, second, third] = ['first', 'second', 'third'].map((name) => statSync(join(job.sandbox, name)).mtimeMs)
+    expect([first! < second!, second! < third!]).toEqual([true, true])
+    await project.fetch(job)
+    expect(statSync(join(project.folder, 'first')).mtimeMs).toBe(4e12)
+  },
+)
+
 test('a time that the job has restored stays as it is', async () => {
   const job = await run({ unpacked: 'old' })
   utimesSync(join(job.sandbox, 'unpacked'), 1_000, 1_000)

@@ -88,7 +88,7 @@ export class Project {
       const directory = new UnitDirectory(join(this.root, unitId))
       mkdirSync(directory.work, { recursive: true })
       const read = (sha256: string) => local.read({ sha256, bytes: sizes.get(sha256)! })
-      const copy = await WorkingCopy.checkOut(directory.work, manifest, { read })
+      const copy = await WorkingCopy.checkOut(directory.work, manifest, { read, keepsFutureTimes: results.length > 0 })
       if (results.length > 0)
         warnings.push(...(await this.#inherit(startsFrom?.map((one) => one.id) ?? results, directory)))
       await recordBaseline(directory, (name) => copy.contentOf(name))
