@@ -10,7 +10,7 @@ export type Origin =
   | 'user'
   /** What these replace: a result that the job built on, a look at the job while it ran, or nothing. */
   | 'superseded'
-  /** Whoever wrote or deleted it already had these results. */
+  /** The user or job that wrote or deleted it already had these results. */
   | 'newer'
   /** A result that was in the tree when the job was sent, but stayed behind. */
   | 'unseen'
