@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import {
@@ -54,7 +55,7 @@ export async function withEarlierResults(
     }
     const advice = `return there, or first take its results here with \`roost get ${shortId(id)} --force\``
     const upload = pipeline?.includes(id) ? undefined : uploadFor(context.stateDir, plan)
-    if (upload) {
+    if (upload && existsSync(directory)) {
       const journal = new Journal(context.stateDir, directory)
       if (!journal.hasFetched(id)) requireSameBranch(context, plan, directory, advice)
       journal.recordReadTime(submittedIdOf(plan.id), upload.readAtMs)
@@ -125,8 +126,10 @@ async function lastNamesake(context: CommandContext, name: string, directory: st
   return []
 }
 
+/** The directory need not exist here: the web console's never does, and a rerun may use a stored folder. */
 function ranInCopyOf(context: CommandContext, plan: ResultPlan, directory: string): boolean {
-  return !plan.folder?.isShared && isSubmitDirectory(context, plan, directory)
+  const { folder } = plan
+  return !folder?.isShared && (folder?.directory === directory || isSubmitDirectory(context, plan, directory))
 }
 
 function realPathOf(path: string): Promise<string> {
