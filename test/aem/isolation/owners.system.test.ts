@@ -1,8 +1,9 @@
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
-import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { keepGpusVisible } from '../../../migrations/data/002-keep-gpus-visible.ts'
 import { Machine, until, type Outcome } from '../../support/machine.ts'
 import { TestInternet, whyNoNamespaces, type TestHost } from '../../support/namespaces.ts'
 import { NO_OWNERS, OwnersGrid, type Owner } from '../../support/owners.ts'
@@ -262,7 +263,8 @@ describe.skipIf(NO_OWNERS || whyNoNamespaces())("another member's job", { timeou
     await bob.kill(bob.daemon!)
     await untilServed(`${addressOf(there)}:8000`)
     // From here on, Bob's node looks like one that the first release created.
-    rmSync(join(bob.dataDir, 'plugins/aem/created-with-format-2'))
+    await keepGpusVisible(bob.dataDir)
+    chownSync(join(bob.dataDir, 'plugins/aem/defaults.json'), bob.uid, bob.uid)
     await grid.start(bob)
     await untilServed('127.0.0.1:9000')
     await outputOf(alice.run('cancel', id))
