@@ -425,3 +425,4 @@ export {
   type ChainPorts,
 } from './children/index.ts'
 export { quotaShortageOf, requireWithinQuota } from './quota/index.ts'
+export { permittedNodes, type PermissionPorts, type PrivateJob } from './custody/index.ts'

@@ -15,6 +15,7 @@ export const UNRESTRICTED_GRID = {
   quotas: undefined,
   heirOf: () => undefined,
   groupsOf: () => [],
+  ownersOf: () => [],
   namedQueues: () => [],
 } satisfies Partial<CommonPorts>
 

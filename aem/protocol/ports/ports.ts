@@ -48,6 +48,8 @@ export interface CommonPorts {
   readonly heirOf: (member: string) => string | undefined
   /** Returns the groups that a member is in now. */
   readonly groupsOf: (member: string) => readonly string[]
+  /** Returns the members who own a node. */
+  readonly ownersOf: (node: PeerId) => readonly string[]
   /** Returns the queues that admins have defined. */
   readonly namedQueues: () => readonly NamedQueue[]
   readonly ledger: LedgerStore

@@ -58,6 +58,7 @@ export function connectPeers({ host, agent, files, ledger }: Basis & Stores): Pe
     quotas: host.quotas,
     heirOf: (member) => trust.handovers?.().get(member)?.heir,
     groupsOf: (member) => trust.members?.get(member)?.groups ?? [],
+    ownersOf: (node) => trust.members?.ownersOf?.(node) ?? [],
     namedQueues: () => trust.members?.queues?.() ?? [],
     onError: ({ about, error }) => log.warn({ about, error }, 'background job task failed'),
   }

@@ -1,0 +1,1 @@
+export { permittedNodes, type PermissionPorts, type PrivateJob } from './permitted-nodes.ts'
