@@ -425,4 +425,12 @@ export {
   type ChainPorts,
 } from './children/index.ts'
 export { quotaShortageOf, requireWithinQuota } from './quota/index.ts'
-export { permittedNodes, type PermissionPorts, type PrivateJob } from './custody/index.ts'
+export {
+  candidatesFor,
+  permittedNodes,
+  planCustody,
+  standingOf,
+  type PermissionPorts,
+  type PrivateJob,
+  type Standing,
+} from './custody/index.ts'

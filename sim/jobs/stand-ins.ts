@@ -49,6 +49,7 @@ export const PLAIN_CONTROLLER = {
   reachedFrom: undefined,
   allNodes: () => undefined,
   isNodeRemoved: () => false,
+  isNodeLeaving: () => false,
   remoteEnd: rejectUnknownJob,
   remoteProgress: rejectUnknownJob,
   remoteReservation: rejectUnknownJob,

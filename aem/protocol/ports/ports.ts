@@ -130,6 +130,8 @@ export interface ControllerPorts extends CommonPorts {
   readonly allNodes: () => readonly Pick<NodeInfo, 'id' | 'name' | 'attributes'>[] | undefined
   /** Returns whether a node has been removed from the grid for good. */
   readonly isNodeRemoved: (node: PeerId) => boolean
+  /** Returns whether a node is being retired, has been, or has been given up as lost. */
+  readonly isNodeLeaving: (node: PeerId) => boolean
   /** Waits for the final state of a remote job. It may reject if the controller is unreachable, and is then retried. */
   readonly remoteEnd: (jobId: JobId) => Promise<FinalState>
   /** Looks up a remote or archived job. Rejects if its controller is unreachable. */

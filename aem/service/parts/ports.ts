@@ -64,6 +64,11 @@ export function controllerPortsOf(parts: Parts): ControllerPorts {
     folderWorkersOf: (job) => folders.prefetch.workersOf(job),
     allNodes: () => allNodesOf(host),
     isNodeRemoved: (node) => trust.isNodeRemoved?.(node) === true,
+    // A node that a rebuild has given up as lost can return for good.
+    isNodeLeaving: (node) =>
+      (host.nodes.get(node)?.state === 'alive'
+        ? host.groups.recovery?.retiring.has(node)
+        : host.groups.recovery?.isGivenUp(node)) === true,
     remoteEnd: (jobId) => remoteJobs.end(jobId),
     remoteProgress: (jobId) => remoteJobs.progress(jobId),
     remoteJobsOf: (owner) => remoteJobs.unfinishedOf(owner),
