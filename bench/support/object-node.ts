@@ -16,21 +16,25 @@ export interface ObjectNode {
   readonly store: ObjectStore
   readonly transfer: Transport
   readonly host: TransportDependencies['host']
-  /** Connects to another node. If `hasHosts` is false, transfers to that node can only use libp2p. */
-  meet(peer: PeerId, addresses: readonly string[], options?: { readonly hasHosts: boolean }): Promise<void>
+  /** Connects to another node. */
+  meet(peer: PeerId, addresses: readonly string[]): Promise<void>
   stop(): Promise<void>
 }
 
-export async function startObjectNode(directory: string, capacityBytes: number): Promise<ObjectNode> {
+/** Without `hasDirect`, the node's transfers use the routes. */
+export async function startObjectNode(
+  directory: string,
+  capacityBytes: number,
+  { hasDirect = true } = {},
+): Promise<ObjectNode> {
   const network = await startNetwork()
   const store = await openStore({ directory, capacityBytes })
-  const known = new Map([[network.self, network.addresses()]])
   const host = {
     self: network.self,
     runtime: network.runtime,
-    peerPort: network.peerPort,
+    ...(hasDirect && { direct: network.directOf('xfs') }),
     peerFetch: (peer: PeerId) => network.peerFetch(peer),
-    nodes: { get: (id: PeerId) => ({ id, addresses: known.get(id) ?? [] }) as unknown as NodeInfo } as Host['nodes'],
+    nodes: { get: (id: PeerId) => ({ id, addresses: [] }) as unknown as NodeInfo } as Host['nodes'],
   }
   const check = (capability: unknown): void => {
     if (Buffer.compare(capability as Uint8Array, CAPABILITY) !== 0)
@@ -50,8 +54,7 @@ export async function startObjectNode(directory: string, capacityBytes: number):
     store,
     transfer,
     host,
-    async meet(peer, addresses, { hasHosts } = { hasHosts: true }) {
-      known.set(peer, hasHosts ? addresses : [])
+    async meet(peer, addresses) {
       network.know(peer, addresses)
       await network.connect(peer)
     },

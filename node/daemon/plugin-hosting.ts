@@ -90,6 +90,7 @@ export async function leaseHost(
     undo.add(once)
     return once
   }
+  const direct = network.directOf(plugin.name)
   const host: Host = {
     self: network.self,
     dataDir,
@@ -161,6 +162,7 @@ export async function leaseHost(
         },
       }
     },
+    direct: { ...direct, serve: (accept) => track(direct.serve(accept)) },
     peerPort: {
       endpoints: () => network.peerPort.endpoints(),
       serveTls: (accept) => track(network.peerPort.serveTls(accept)),

@@ -16,7 +16,7 @@ import type {
   Runtime,
   Wire,
 } from '../../overlay/index.ts'
-import type { Events, Fetch, JobDirectory, PeerPort } from '../../overlay/contract/index.ts'
+import type { DirectConnections, Events, Fetch, JobDirectory, PeerPort } from '../../overlay/contract/index.ts'
 import {
   ClosestPeers,
   DhtDirectory,
@@ -33,6 +33,7 @@ import {
   Subnets,
   type ConnectionPath,
   type ClosestAmong,
+  type DirectPath,
   type Network,
   type NetworkDependencies,
   type NetworkOptions,
@@ -47,6 +48,7 @@ import {
   MOVED_TIMEOUT_MS,
   SleepDetector,
 } from './connections/index.ts'
+import { DIRECT_PROTOCOL, DirectConnector, KEYS_PER_CONNECTION_MAX } from './direct/index.ts'
 import { LinkMonitor } from './links/index.ts'
 import { Driver, GRID_PROTOCOL } from './messaging/index.ts'
 import {
@@ -62,6 +64,7 @@ import {
   PeerScorer,
 } from './admission/index.ts'
 import {
+  BulkSockets,
   HTTP_PROTOCOL,
   HttpClient,
   HttpServer,
@@ -167,6 +170,8 @@ class Libp2pNetwork implements Network {
   readonly #directory: DhtDirectory
   readonly providers: DhtProviders
   readonly #events: GossipEvents
+  readonly #direct: DirectConnector
+  readonly #httpSockets: BulkSockets
   readonly #httpServer: HttpServer
   readonly #httpClient: HttpClient
   readonly #tunnels: TunnelServer
@@ -238,11 +243,24 @@ class Libp2pNetwork implements Network {
     const guarding = { counters, penalize, nowMs: () => runtime.nowMs }
     guardPubsub(pubsub, guarding)
     libp2p.addEventListener('connection:open', ({ detail }) => guardStreams(detail, guarding))
+    this.#direct = new DirectConnector({
+      dialer: this.#dialer,
+      findStream: (parent, id) => this.#httpSockets.find(parent, id),
+      nowMs: () => runtime.nowMs,
+      counters,
+      log,
+    })
+    node.transport.serveDirect((socket) => this.#direct.accept(socket))
+    libp2p.addEventListener('connection:close', ({ detail }) => this.#direct.closeChildren(detail))
+    this.#httpSockets = new BulkSockets((parent, id) => this.#direct.continueStream(parent, id), this.links)
     this.#httpServer = new HttpServer(counters, penalize)
     this.#httpClient = new HttpClient({
       peerName,
       counters,
-      open: (peer) => this.#dialer.open(peer, HTTP_PROTOCOL, SOCKETS_PER_PEER_MAX),
+      open: async (peer) => {
+        const { stream, connection } = await this.#dialer.open(peer, HTTP_PROTOCOL, SOCKETS_PER_PEER_MAX)
+        return this.#httpSockets.create(stream, connection)
+      },
     })
     this.#tunnels = new TunnelServer(counters, penalize)
     this.forwarding = new Forwarding({
@@ -357,8 +375,13 @@ class Libp2pNetwork implements Network {
     )
     await libp2p.handle(
       HTTP_PROTOCOL,
-      this.#gate.handler((stream, connection) => this.#httpServer.accept(stream, connection)),
+      this.#gate.handler((stream, connection) => this.#httpServer.accept(this.#httpSockets.create(stream, connection))),
       streams(SOCKETS_PER_PEER_MAX),
+    )
+    await libp2p.handle(
+      DIRECT_PROTOCOL,
+      this.#gate.handler((stream, connection) => void this.#direct.answer(stream, connection)),
+      streams(KEYS_PER_CONNECTION_MAX),
     )
     await libp2p.handle(
       TUNNEL_PROTOCOL,
@@ -526,6 +549,14 @@ class Libp2pNetwork implements Network {
     return this.#httpClient.fetchFrom(peer)
   }
 
+  directOf(plugin: string): DirectConnections {
+    return this.#direct.forPlugin(plugin)
+  }
+
+  checkDirect(peer: PeerId): Promise<DirectPath> {
+    return this.#direct.check(peer)
+  }
+
   serveTunnels(connect: ConnectTunnel): void {
     this.#tunnels.serve(connect)
   }
@@ -567,6 +598,7 @@ class Libp2pNetwork implements Network {
       grid_open_calls_count: this.#driver.callsOpenCount,
       grid_waiting_bytes: this.#driver.waitingBytes,
       http_served_sockets_count: this.#httpServer.socketsCount,
+      direct_connections_count: this.#direct.count,
       tunnels_served_count: this.#tunnels.count,
       forwarded_connections_count: this.#forwardedTunnels.count,
       http_asked_peers_count: this.#httpClient.poolsCount,
@@ -595,6 +627,7 @@ class Libp2pNetwork implements Network {
     this.providers.stop()
     this.#gate.stop()
     this.#httpServer.stop()
+    this.#direct.stop()
     this.#tunnels.stop()
     this.#forwardedTunnels.stop()
     this.#node.transport.abort()
@@ -624,6 +657,6 @@ class Libp2pNetwork implements Network {
 
   #needs(peer: PeerId): boolean {
     const isNeighbour = this.#topology?.partners?.()?.all.includes(peer) ?? false
-    return isNeighbour || this.#reachability.needs(peer) || this.#events.isListeningTo(peer)
+    return isNeighbour || this.#direct.has(peer) || this.#reachability.needs(peer) || this.#events.isListeningTo(peer)
   }
 }

@@ -11,6 +11,7 @@ import type { Fetch } from './fetch.ts'
 import type { Gpus } from './gpus.ts'
 import type { JobNetwork } from './isolation.ts'
 import type { Lending } from './lending.ts'
+import type { DirectConnections } from './direct.ts'
 import type { Links } from './links.ts'
 import type { Maintenance } from './maintenance.ts'
 import type { Management } from './management.ts'
@@ -223,9 +224,11 @@ export interface Host extends ProtocolHost {
   readonly measure?: () => MachineReading
   /**
    * Returns an HTTP client for a node's routes: over libp2p, or in process for this node. The URL's host is ignored.
-   * The remote side sees this node as the caller.
+   * The remote side sees this node as the caller. A large body moves to a direct connection by itself.
    */
   peerFetch(peer: PeerId): Fetch
+  /** Connections for a bulk protocol of the plugin's own. Absent on hosts without sockets. */
+  readonly direct?: DirectConnections
   readonly peerPort?: PeerPort
   /**
    * Serves the routes that jobs may use on a Unix socket for one unit, replacing any file at `path`. The path must be

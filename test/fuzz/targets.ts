@@ -117,6 +117,7 @@ export const PROTOCOLS_WITHOUT_WIRE: Readonly<Record<string, string>> = {
   '/roost/roster-pull/1': 'the pull and page of roster-1',
   '/roost/tunnel/1': 'tunnel-1; the rest of the stream is opaque',
   '/roost/forward/1': 'forward-1; the rest of the stream is a libp2p connection',
+  '/roost/direct/1': 'two records of plain fields; test/node/daemon/wire.e2e.test.ts sends it malformed input',
   '/roost/http/1': 'parsed by node:http; test/node/daemon/wire.e2e.test.ts sends it malformed input',
   '/roost/presence/1': 'envelope; the body is decoded and then ignored',
   '/roost/kad/1': 'parsed by kad-dht; job-record covers its values',

@@ -231,7 +231,6 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     checks: () => [...checkDisks(disks), ...s3.checks(), ...mounts.checks(), ...checkOfflineWork(offline)],
     warnings: () => offlineWarnings(offline),
     gridChecks: () => checkVolumes(volumes, repair, stores),
-    checkNetwork: () => transport.checkPaths(),
     async stop() {
       clearTimeout(firstComparison)
       await s3.stop()

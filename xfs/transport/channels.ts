@@ -1,53 +1,31 @@
-import { isDeepStrictEqual } from 'node:util'
 import type { Host } from '../../overlay/contract/index.ts'
 import { asRoostError, Batches, errorFromRecord, Semaphore, type PeerId } from '../../overlay/index.ts'
 import { type ObjectRequest } from '../protocol/index.ts'
 import { isSmallPut } from './batch.ts'
 import { Connection } from './connection.ts'
 import type { Frame } from './frame.ts'
-import { KEY_LIFETIME_MS } from './connection-keys.ts'
-import { endpointsOf, type ObjectEndpoint } from './hosts.ts'
-import { writeRequest, type Invitation } from './message.ts'
-import { CONNECTIONS_PER_PEER_MAX, PUTS_COUNT_MAX, REQUEST_MS } from './parameters.ts'
-import { staggered } from '../../lib/common/index.ts'
+import { writeRequest } from './message.ts'
+import { CONNECTIONS_PER_PEER_MAX, PUTS_COUNT_MAX } from './parameters.ts'
 
-/**
- * How long a connection is reused. Its key has at least half of its lifetime left, and the peer closes it on expiry.
- */
-const CONNECTION_MS_MAX = KEY_LIFETIME_MS / 2 - REQUEST_MS
-/** How long to use libp2p for a peer whose listener is unreachable before trying the listener again. */
-const FALLBACK_MS = 300_000
-/** How long one of a peer's addresses is tried before the next one is tried as well. */
-const STAGGER_MS = 500
 /** How often the link is checked while a request has no answer. */
 const CHECK_MS = 2_000
 
 interface Channel {
   readonly semaphore: Semaphore
   readonly smallPuts: SmallPuts
-  readonly idle: { readonly connection: Connection; readonly openedMs: number }[]
-  readonly busy: Set<Connection>
-  /** Whether libp2p reached the peer through a third node at the last request or check. */
-  isRelayed: boolean
-  fallbackUntilMs: number
-  /** The endpoint that answered last, which is tried first. */
-  preferred?: ObjectEndpoint
+  readonly idle: Connection[]
 }
 
-export interface ChannelsDependencies {
-  readonly host: Pick<Host, 'isBlocked' | 'links' | 'nodes' | 'runtime'>
-  /** Asks a peer for a key to its listener. */
-  readonly askInvitation: (peer: PeerId, signal: AbortSignal) => Promise<Invitation>
-}
+type ChannelsHost = Pick<Host, 'direct' | 'links'>
 
 /** A pool of direct connections to other nodes' object listeners. */
 export class Channels {
-  readonly #dependencies: ChannelsDependencies
+  readonly #host: ChannelsHost
   /** The connections to each peer. The map is bounded by the number of nodes in the grid. */
   readonly #channels = new Map<PeerId, Channel>()
 
-  constructor(dependencies: ChannelsDependencies) {
-    this.#dependencies = dependencies
+  constructor(host: ChannelsHost) {
+    this.#host = host
   }
 
   /**
@@ -59,7 +37,6 @@ export class Channels {
     body: Uint8Array,
     signal: AbortSignal,
   ): Promise<Uint8Array | undefined> {
-    if (this.#dependencies.host.isBlocked?.(peer)) return undefined
     const frame = { head: writeRequest(request), body }
     const answer = isSmallPut(request, body.length)
       ? await this.#channelTo(peer).smallPuts.ask(frame, signal)
@@ -69,40 +46,31 @@ export class Channels {
   }
 
   close(): void {
-    for (const { idle } of this.#channels.values()) for (const { connection } of idle) connection.close()
+    for (const { idle } of this.#channels.values()) for (const connection of idle) connection.close()
   }
 
   async #askAll(peer: PeerId, requests: readonly Frame[], signal: AbortSignal): Promise<Frame[] | undefined> {
-    const channel = this.#channelTo(peer)
-    const askOn = async (open: Channel['idle'][number]): Promise<Frame[] | undefined> => {
-      const checks = setInterval(() => {
-        this.#followPath(peer, channel)
-        if (!channel.isRelayed) this.#dependencies.host.links?.check?.(peer)
-      }, CHECK_MS)
-      channel.busy.add(open.connection)
+    const { direct, links } = this.#host
+    const { semaphore, idle } = this.#channelTo(peer)
+    const askOn = async (connection: Connection): Promise<Frame[] | undefined> => {
+      // If the link has broken, the check leads to a detour, and the connection closes.
+      using _checks = setInterval(() => links?.check?.(peer), CHECK_MS)
       try {
-        return await open.connection.ask(requests, signal)
+        return await connection.ask(requests, signal)
       } catch (thrown) {
-        // `#followPath` has closed the connection. Requests are idempotent, so libp2p can repeat them.
-        if (!signal.aborted && !channel.busy.has(open.connection)) return undefined
+        // Requests are idempotent, so a new connection or libp2p can repeat them.
+        if (!signal.aborted && asRoostError(thrown).code === 'CONNECTION_LOST') return undefined
         throw thrown
       } finally {
-        clearInterval(checks)
-        channel.busy.delete(open.connection)
-        if (open.connection.isOpen) channel.idle.push(open)
+        if (connection.isOpen) idle.push(connection)
       }
     }
-    return channel.semaphore.run(async () => {
-      this.#followPath(peer, channel)
-      const idle = this.#takeIdle(channel)
-      try {
-        if (idle) return await askOn(idle)
-      } catch (thrown) {
-        // The peer may have closed the idle connection. Requests are idempotent, so retry on a new one.
-        if (signal.aborted || asRoostError(thrown).code !== 'CONNECTION_LOST') throw thrown
-      }
-      const open = await this.#open(peer, channel, signal)
-      return open && askOn(open)
+    return semaphore.run(async () => {
+      const kept = takeOpen(idle)
+      const answers = kept && (await askOn(kept))
+      if (answers) return answers
+      const socket = await direct?.open(peer, signal)
+      return socket && askOn(new Connection(socket, links?.meter(peer)))
     })
   }
 
@@ -113,60 +81,18 @@ export class Channels {
       semaphore: new Semaphore(CONNECTIONS_PER_PEER_MAX),
       smallPuts: new SmallPuts((requests, signal) => this.#askAll(peer, requests, signal)),
       idle: [],
-      busy: new Set(),
-      isRelayed: false,
-      fallbackUntilMs: 0,
     }
     this.#channels.set(peer, channel)
     return channel
   }
+}
 
-  /** Closes the connections to a peer whose link has broken, and tries its listener again once the link is back. */
-  #followPath(peer: PeerId, channel: Channel): void {
-    const isRelayed = this.#dependencies.host.links?.viaOf?.(peer) !== undefined
-    if (isRelayed === channel.isRelayed) return
-    channel.isRelayed = isRelayed
-    if (!isRelayed) {
-      channel.fallbackUntilMs = 0
-      return
-    }
-    for (const { connection } of channel.idle.splice(0)) connection.close()
-    for (const connection of channel.busy) connection.close()
-    channel.busy.clear()
+function takeOpen(idle: Connection[]): Connection | undefined {
+  for (let connection = idle.pop(); connection; connection = idle.pop()) {
+    if (connection.isOpen) return connection
+    connection.close()
   }
-
-  #takeIdle({ idle }: Channel): Channel['idle'][number] | undefined {
-    const { nowMs } = this.#dependencies.host.runtime
-    for (let open = idle.pop(); open !== undefined; open = idle.pop()) {
-      if (open.connection.isOpen && nowMs - open.openedMs < CONNECTION_MS_MAX) return open
-      open.connection.close()
-    }
-    return undefined
-  }
-
-  async #open(peer: PeerId, channel: Channel, signal: AbortSignal): Promise<Channel['idle'][number] | undefined> {
-    const { host, askInvitation } = this.#dependencies
-    if (channel.fallbackUntilMs > host.runtime.nowMs) return undefined
-    // If this fails, the libp2p fallback will fail too and report the reason.
-    const invitation = await askInvitation(peer, signal).catch(() => undefined)
-    if (invitation === undefined) return undefined
-    const openedMs = host.runtime.nowMs
-    const rank = (endpoint: ObjectEndpoint): number => Number(!isDeepStrictEqual(endpoint, channel.preferred))
-    const attempts = endpointsOf(host.nodes.get(peer)?.addresses ?? [])
-      .sort((one, other) => rank(one) - rank(other))
-      .map((endpoint) => async () => ({
-        endpoint,
-        connection: await Connection.open(endpoint, invitation, host.links?.meter(peer)),
-      }))
-    try {
-      const { endpoint, connection } = await staggered(attempts, STAGGER_MS, (late) => late.connection.close())
-      channel.preferred = endpoint
-      return { connection, openedMs }
-    } catch {
-      channel.fallbackUntilMs = host.runtime.nowMs + FALLBACK_MS
-      return undefined
-    }
-  }
+  return undefined
 }
 
 /** Sends a batch and returns the replies in order, or undefined if the peer's listener is unreachable. */

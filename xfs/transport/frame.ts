@@ -1,4 +1,4 @@
-import type { Writable } from 'node:stream'
+import type { DirectConnection } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { SMALL_OBJECT_BYTES_MAX, STORED_BYTES_MAX } from '../protocol/index.ts'
 import type { SocketReader } from './socket-reader.ts'
@@ -36,7 +36,7 @@ export async function readHead(reader: SocketReader): Promise<{ readonly head: u
 }
 
 /** Writes frames, and resolves once their buffers may be reused. */
-export async function writeFrames(to: Writable, frames: readonly Frame[]): Promise<void> {
+export async function writeFrames(to: Pick<DirectConnection, 'write'>, frames: readonly Frame[]): Promise<void> {
   const parts = frames.flatMap(encodeFrame)
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const done = (error?: Error | null): void => (error ? reject(error) : resolve())
@@ -44,7 +44,7 @@ export async function writeFrames(to: Writable, frames: readonly Frame[]): Promi
   if (parts.at(-1)!.length <= SMALL_OBJECT_BYTES_MAX) to.write(Buffer.concat(parts), done)
   else {
     to.write(Buffer.concat(parts.slice(0, -1)))
-    to.write(parts.at(-1), done)
+    to.write(parts.at(-1)!, done)
   }
   await promise
 }

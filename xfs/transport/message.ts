@@ -52,23 +52,6 @@ function read(capability: string): Plain {
   }
 }
 
-/** The pre-shared key that a peer needs in order to connect to the listener. */
-export interface Invitation {
-  readonly identity: string
-  readonly key: Uint8Array
-}
-
-const invitationShape = shape.record({ identity: shape.text(64), key: shape.text(64) })
-
-export function writeInvitation({ key, ...rest }: Invitation): shape.ShapeOf<typeof invitationShape> {
-  return { ...rest, key: Buffer.from(key).toString('base64url') }
-}
-
-export function parseInvitation(value: unknown): Invitation {
-  const { key, ...rest } = invitationShape(value, 'invitation')
-  return { ...rest, key: Buffer.from(key, 'base64url') }
-}
-
 /** Buffers an HTTP body. Stops with `MESSAGE_TOO_LARGE` as soon as it exceeds the size of an object. */
 export async function readBody(body: AsyncIterable<Uint8Array> | null): Promise<Uint8Array> {
   const parts: Uint8Array[] = []

@@ -1,7 +1,7 @@
 import type { Host } from '../../overlay/contract/index.ts'
 import { errorFromRecord, type PeerId } from '../../overlay/index.ts'
 import type { ObjectRequest } from '../protocol/index.ts'
-import { parseInvitation, readBody, readJson, writeRequest, type Invitation } from './message.ts'
+import { readBody, readJson, writeRequest } from './message.ts'
 import { CAPABILITY_HEADER } from './routes.ts'
 
 /** A client for other nodes' `objectRoutes`, over libp2p. */
@@ -10,11 +10,6 @@ export class PeerRoutes {
 
   constructor({ peerFetch }: Pick<Host, 'peerFetch'>) {
     this.#peerFetch = peerFetch
-  }
-
-  async invitation(peer: PeerId, signal: AbortSignal): Promise<Invitation> {
-    const { body } = await this.#fetch(peer, '/objects/invitation', { method: 'POST', signal })
-    return parseInvitation(await readJson(peer, body))
   }
 
   async ask(peer: PeerId, request: ObjectRequest, given: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {

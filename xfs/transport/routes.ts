@@ -1,9 +1,8 @@
 import { Hono } from 'hono'
 import type { RouteBindings, RouteTable } from '../../overlay/contract/index.ts'
-import { RoostError, type PeerId } from '../../overlay/index.ts'
+import type { PeerId } from '../../overlay/index.ts'
 import type { LocalObjects } from '../protocol/index.ts'
-import type { Listener } from './listener.ts'
-import { parseRequest, readBody, writeInvitation } from './message.ts'
+import { parseRequest, readBody } from './message.ts'
 
 /** The header that carries a request's capability, in base64url. */
 export const CAPABILITY_HEADER = 'roost-capability'
@@ -11,24 +10,17 @@ export const CAPABILITY_HEADER = 'roost-capability'
 export interface RoutesDependencies {
   readonly self: PeerId
   readonly own: LocalObjects
-  readonly listener: Listener
 }
 
 /** These routes are not in the OpenAPI document. Reads and writes need a capability from the volume's catalog. */
 export const OBJECT_ROUTES: RouteTable = {
-  'POST /objects/invitation': { access: { callers: ['peer'] } },
   'GET /objects/{volume}/{hash}': { access: { callers: ['owner', 'peer'] } },
   'PUT /objects/{volume}/{hash}': { access: { callers: ['owner', 'peer'] } },
 }
 
-/** Creates the routes that issue keys for the listener, and that serve objects to nodes that cannot reach it. */
-export function objectRoutes({ self, own, listener }: RoutesDependencies): Hono<RouteBindings> {
+/** Creates the routes that serve objects to nodes that cannot open a direct connection. */
+export function objectRoutes({ self, own }: RoutesDependencies): Hono<RouteBindings> {
   const app = new Hono<RouteBindings>()
-  app.post('/objects/invitation', (context) => {
-    const { peer } = context.env.caller
-    if (peer === undefined) throw new RoostError('DENIED', 'only other nodes can open object connections')
-    return context.json(writeInvitation(listener.invite(peer)))
-  })
   app.on(['GET', 'PUT'], '/objects/:volume/:hash', async (context) => {
     const { method, raw } = context.req
     const capability = raw.headers.get(CAPABILITY_HEADER) ?? ''

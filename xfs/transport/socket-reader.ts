@@ -1,11 +1,11 @@
-import type { LinkMeter } from '../../overlay/contract/index.ts'
+import type { DirectReader, LinkMeter } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 
 /**
  * Reads known numbers of bytes from a connection. Copies data directly into the caller's buffer as it arrives, and
  * applies backpressure while no read is pending.
  */
-export class SocketReader {
+export class SocketReader implements DirectReader {
   readonly #resume: () => void
   readonly #meter: LinkMeter | undefined
   #target: Uint8Array | undefined
@@ -46,9 +46,8 @@ export class SocketReader {
   }
 
   /** Signals the end of the stream. */
-  end(reason: unknown): void {
+  end(): void {
     this.#ended = new RoostError('CONNECTION_LOST', 'the connection was closed unexpectedly', {
-      cause: reason,
       certain: false,
     })
     this.#done?.reject(this.#ended)

@@ -1,5 +1,5 @@
 import type { Hono } from 'hono'
-import type { Host, PluginCheck, RouteBindings } from '../../overlay/contract/index.ts'
+import type { Host, RouteBindings } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import {
   GridObjects,
@@ -20,7 +20,7 @@ import { PeerRoutes } from './peer-routes.ts'
 import { objectRoutes } from './routes.ts'
 
 export interface TransportDependencies {
-  readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch' | 'peerPort' | 'nodes' | 'links'>
+  readonly host: Pick<Host, 'self' | 'runtime' | 'peerFetch' | 'direct' | 'nodes' | 'links'>
   readonly store: ObjectStore
   readonly check: CheckCapability
   readonly reclaimer?: Reclaimer
@@ -30,7 +30,6 @@ export interface Transport {
   readonly objects: Objects
   /** The object routes. They must be mounted at the plugin's root, `/xfs`. */
   readonly routes: Hono<RouteBindings>
-  checkPaths(): Promise<PluginCheck[]>
   close(): Promise<void>
 }
 
@@ -38,15 +37,14 @@ export interface Transport {
 export function startTransport(dependencies: TransportDependencies): Transport {
   const { host } = dependencies
   const routes = new PeerRoutes(host)
-  const channels = new Channels({ host, askInvitation: (peer, signal) => routes.invitation(peer, signal) })
+  const channels = new Channels(host)
   const ask = createRequestSender({ host, channels, routes })
   const objectHost = { self: host.self, runtime: host.runtime, hash: objectHash }
   const own = new LocalObjects({ ...dependencies, host: objectHost, ask })
   const listener = new Listener({ host, own })
   return {
     objects: new GridObjects({ host: objectHost, own, ask }),
-    routes: objectRoutes({ self: host.self, own, listener }),
-    checkPaths: async () => (await import('./path-check.ts')).checkPaths(host, routes),
+    routes: objectRoutes({ self: host.self, own }),
     async close() {
       channels.close()
       listener.close()

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Discovery, PeerId } from '../../../overlay/index.ts'
 import type { Network, Reach } from '../../net/index.ts'
 import type { DoctorReply, NetCheck } from '../../api/index.ts'
@@ -7,6 +8,10 @@ import type { Reconnection } from '../reconnect/index.ts'
 
 type Check = DoctorReply['checks'][number]
 
+/** How many nodes get a direct connection as a test, and how long each has to answer. */
+const DIALED_COUNT_MAX = 16
+const DIAL_MS = 8_000
+
 export interface NetCheckDependencies {
   readonly discovery: Discovery
   readonly network: Network
@@ -15,12 +20,13 @@ export interface NetCheckDependencies {
   readonly client?: ClientDiscovery | undefined
 }
 
-/** Tests the peer port, the announced URLs and the plugins' own connections, for `roost node net check`. */
+/** Tests the peer port, the announced URLs, direct connections and the plugins' own connections, for `roost node net check`. */
 export async function checkNetwork(parts: NetCheckDependencies & { readonly plugins: PluginHost }): Promise<NetCheck> {
   const { network, plugins, reconnection } = parts
-  const [reach, urls, ...ofPlugins] = await Promise.all([
+  const [reach, urls, ofPaths, ...ofPlugins] = await Promise.all([
     network.checkReach(),
     network.checkUrls(),
+    checkDirectPaths(parts),
     ...plugins.all().map(async ({ running }) => running.checkNetwork?.() ?? []),
   ])
   const ofUrls = urls.map(({ url, problem }): Check =>
@@ -44,8 +50,27 @@ export async function checkNetwork(parts: NetCheckDependencies & { readonly plug
         ...(via && { via: { id: via, name: reconnection.nameOf(via) } }),
       }
     }),
-    checks: [...checkPort(reach, parts), ...ofUrls, ...ofPlugins.flat()],
+    checks: [...checkPort(reach, parts), ...ofUrls, ...ofPaths, ...ofPlugins.flat()],
   }
+}
+
+async function checkDirectPaths({ discovery, network }: NetCheckDependencies): Promise<Check[]> {
+  const peers = discovery.list().filter(({ id, state }) => id !== network.self && state === 'alive')
+  const checks = peers.slice(0, DIALED_COUNT_MAX).map(async ({ id, name: peer }): Promise<Check[]> => {
+    // Other checks report a node that does not answer at all.
+    const path = await Promise.race([
+      network.checkDirect(id).catch(() => undefined),
+      pause(DIAL_MS, undefined, { ref: false }),
+    ])
+    if (path === undefined) return []
+    const name = 'files'
+    if (path.isOpen) return [{ name, state: 'ok', detail: `${peer}: direct, on port ${path.port}` }]
+    const problem = path.port === undefined ? 'no direct TCP address' : `port ${path.port} is blocked`
+    const detail = `${peer}: ${problem}; transfers share the peer connection, which is slower`
+    const hint = 'for faster transfers, allow TCP connections from this machine to the peer ports of those nodes'
+    return [{ name, state: 'warning', detail, hint }]
+  })
+  return (await Promise.all(checks)).flat()
 }
 
 function checkPort({ witnesses }: Reach, { network, reconnection }: NetCheckDependencies): Check[] {

@@ -22,6 +22,7 @@ export const PROTOCOL_ACCESS: Readonly<Record<string, ProtocolAccess>> = {
   '/meshsub/1.0.0': 'admitted',
   '/meshsub/1.1.0': 'admitted',
   '/meshsub/1.2.0': 'admitted',
+  '/roost/direct/1': 'admitted',
   '/roost/forward/1': 'admitted',
   '/roost/grid/1': 'admitted',
   '/roost/http/1': 'admitted',

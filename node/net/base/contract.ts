@@ -1,7 +1,15 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Level } from 'level'
-import type { Events, Fetch, JobDirectory, Links, Log, PeerPort } from '../../../overlay/contract/index.ts'
+import type {
+  DirectConnections,
+  Events,
+  Fetch,
+  JobDirectory,
+  Links,
+  Log,
+  PeerPort,
+} from '../../../overlay/contract/index.ts'
 import type {
   RoostError,
   Ban,
@@ -94,6 +102,13 @@ export interface RelayLimits {
   /** The bytes, in both directions together, after which a relayed connection is closed. The peers may reconnect. */
   readonly connectionBytesMax: number
   readonly connectionMsMax: number
+}
+
+/** The outcome of dialing a direct connection. */
+export interface DirectPath {
+  readonly isOpen: boolean
+  /** The port that answered, or else the first that was tried. Undefined if the peer has no TCP address. */
+  readonly port: number | undefined
 }
 
 /** This node's reachability. */
@@ -212,6 +227,11 @@ export interface Network extends ProtocolHost {
    * RPC.
    */
   peerFetch(peer: PeerId): Fetch
+
+  /** Returns a plugin's direct connections. */
+  directOf(plugin: string): DirectConnections
+  /** Opens and closes a direct connection to a peer. Rejects if the peer does not answer on libp2p either. */
+  checkDirect(peer: PeerId): Promise<DirectPath>
 
   /**
    * Accepts tunnels from admitted peers. `connect` must validate the request and return the target stream. If it

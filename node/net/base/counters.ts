@@ -43,6 +43,7 @@ export type CounterName =
   | 'reach_straightened_connections'
   | 'reach_punched_connections'
   | 'reach_failed_punches'
+  | 'direct_opened_connections'
   | 'detour_pings'
   | 'detour_attempts'
   | 'detour_replaced_connections'

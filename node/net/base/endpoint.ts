@@ -66,3 +66,6 @@ export function describeDialError(thrown: unknown): string {
   if (thrown.message.includes('does not match expected remote identity')) return 'another node answers there'
   return REASONS.get((thrown as NodeJS.ErrnoException).code ?? '') ?? REASONS.get(thrown.name) ?? thrown.message
 }
+
+/** The application protocol in the TLS greeting of a direct connection, by which the peer port recognises it. */
+export const DIRECT_ALPN = 'roost-direct'

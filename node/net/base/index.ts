@@ -15,6 +15,7 @@ export type {
   Admitted,
   ConnectionLimits,
   ConnectionPath,
+  DirectPath,
   Topology,
   ProxySettings,
   ClosestAmong,
@@ -32,6 +33,7 @@ export { compareAddresses } from './dial-order.ts'
 export { Subnets } from './subnets.ts'
 export { SETUP_TIMEOUT_MS } from './timeouts.ts'
 export {
+  DIRECT_ALPN,
   authorityOf,
   describeAddress,
   describeDialError,

@@ -99,7 +99,7 @@ export class Dialer {
   }
 
   knowsAddressOf(peer: PeerId): boolean {
-    return this.#addressesToDial(peer).length > 0
+    return this.addressesToDial(peer).length > 0
   }
 
   /** Makes `connect` wait, because the peer's connection may be about to close. Returns the function that ends that. */
@@ -164,7 +164,7 @@ export class Dialer {
    * whether a new direct connection was established.
    */
   async upgradeToDirect(peer: PeerId): Promise<boolean> {
-    const direct = this.#addressesToDial(peer).filter((address) => !isRelayed(address.toString()))
+    const direct = this.addressesToDial(peer).filter((address) => !isRelayed(address.toString()))
     if (direct.length === 0 || this.#gate.connectionTo(peer)?.direct === true) return false
     try {
       const connection = await this.#libp2p.dial(direct, { signal: AbortSignal.timeout(SETUP_TIMEOUT_MS), force: true })
@@ -192,7 +192,7 @@ export class Dialer {
   }
 
   async #dial(peer: PeerId, force: boolean): Promise<Connection> {
-    const addresses = this.#addressesToDial(peer)
+    const addresses = this.addressesToDial(peer)
     if (addresses.length === 0) {
       this.#lookupCount++
       return await this.#dialBy(peer, peerIdFromString(peer), { force, timeoutMs: LOOKUP_MS })
@@ -208,7 +208,7 @@ export class Dialer {
   }
 
   /** Returns the recorded addresses and the source's, because either may be out of date. */
-  #addressesToDial(peer: PeerId): readonly Multiaddr[] {
+  addressesToDial(peer: PeerId): readonly Multiaddr[] {
     const listed = (this.#source(peer) ?? []).flatMap((address) => parseAddress(peer, address))
     const all = [...(this.#known.get(peer) ?? []), ...listed]
     return [...new Map(all.map((address) => [address.toString(), address])).values()].slice(0, ADDRESSES_COUNT_MAX)

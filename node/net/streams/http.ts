@@ -1,7 +1,6 @@
 import { createServer } from 'node:http'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Connection, Stream } from '@libp2p/interface'
 import type { buildConnector, Pool, Response as UndiciResponse } from 'undici'
 import { RoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
@@ -9,7 +8,10 @@ import type { Fetch } from '../../../overlay/contract/index.ts'
 import type { Counters } from '../base/index.ts'
 import { StreamSocket } from './stream-socket.ts'
 
-/** HTTP between nodes, using node:http and undici over libp2p streams. The connection authenticates the caller. */
+/**
+ * HTTP between nodes, using node:http and undici over libp2p streams, which move to direct connections if they carry
+ * bulk data. The libp2p connection authenticates the caller.
+ */
 export const HTTP_PROTOCOL = '/roost/http/1'
 
 /** The maximum number of HTTP streams per peer in each direction. Further requests queue at the client. */
@@ -84,8 +86,7 @@ export class HttpServer {
   }
 
   /** Serves HTTP on an admitted peer's stream. */
-  accept(stream: Stream, connection: Connection): void {
-    const socket = new StreamSocket(stream, connection.remotePeer.toString())
+  accept(socket: StreamSocket): void {
     this.#sockets.add(socket)
     socket.on('error', () => {})
     socket.on('close', () => this.#sockets.delete(socket))
@@ -143,7 +144,7 @@ export interface HttpClientDependencies {
   readonly peerName: (peer: PeerId) => string
   readonly counters: Counters
   /** Opens an HTTP stream to an admitted peer. Rejects with a `RoostError`. */
-  readonly open: (peer: PeerId) => Promise<{ stream: Stream; connection: Connection }>
+  readonly open: (peer: PeerId) => Promise<StreamSocket>
 }
 
 export class HttpClient {
@@ -239,8 +240,7 @@ export class HttpClient {
   #makePool(peer: PeerId, PoolClass: typeof Pool): Pool {
     const connect = (_options: buildConnector.Options, done: buildConnector.Callback): void => {
       this.#dependencies.open(peer).then(
-        ({ stream }) => {
-          const socket = new StreamSocket(stream, peer)
+        (socket) => {
           socket.on('error', (error) => this.#streamErrors.add(error))
           done(null, socket as unknown as Socket)
         },

@@ -1,3 +1,4 @@
+export { BulkSockets } from './bulk-sockets.ts'
 export { callerOf, HTTP_PROTOCOL, HttpClient, HttpServer, SOCKETS_PER_PEER_MAX } from './http.ts'
 export {
   isComplete,

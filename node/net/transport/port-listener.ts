@@ -13,7 +13,7 @@ const TLS_HANDSHAKE_RECORD = 0x16
 export interface PortHandlers {
   /** Runs libp2p's handshake with the peer at the multiaddr `from`. */
   readonly libp2p: (opened: OpenedStream, from: string) => Promise<void>
-  readonly tls: (socket: Socket) => void
+  readonly tls: (socket: Socket, greeting: Buffer) => void
 }
 
 /**
@@ -78,15 +78,16 @@ export class PortListener extends TypedEventEmitter<ListenerEvents> implements L
     })
     socket.once('data', (first: Buffer) => {
       socket.pause().unshift(first)
-      this.#dispatch(socket, first.readUInt8()).then(
+      this.#dispatch(socket, first).then(
         () => this.#endHandshake(socket),
         () => socket.destroy(),
       )
     })
   }
 
-  async #dispatch(socket: Socket, firstByte: number): Promise<void> {
-    if (firstByte === TLS_HANDSHAKE_RECORD) return this.#handlers.tls(socket)
+  async #dispatch(socket: Socket, first: Buffer): Promise<void> {
+    const firstByte = first.readUInt8()
+    if (firstByte === TLS_HANDSHAKE_RECORD) return this.#handlers.tls(socket, first)
     const { remoteAddress = '', remotePort = 0 } = socket
     const from = tcpAddress({ host: remoteAddress.replace(/%.*/, ''), port: remotePort })
     if (!/[A-Z]/.test(String.fromCharCode(firstByte)))

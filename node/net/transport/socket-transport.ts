@@ -13,7 +13,14 @@ import type {
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
 import type { PeerPort } from '../../../overlay/contract/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
-import { describeDialError, endpointOf, SETUP_TIMEOUT_MS, type Endpoint, type NetworkOptions } from '../base/index.ts'
+import {
+  describeDialError,
+  DIRECT_ALPN,
+  endpointOf,
+  SETUP_TIMEOUT_MS,
+  type Endpoint,
+  type NetworkOptions,
+} from '../base/index.ts'
 import { openEndpoint, type OpenedStream } from './connect.ts'
 import { DuplexConnection } from './duplex-connection.ts'
 import { PortListener } from './port-listener.ts'
@@ -42,6 +49,7 @@ export class SocketTransport implements Transport, PeerPort {
   /** The multiaddr of each dial whose handshake is in progress. */
   readonly #handshakes = new Map<OpenedStream, string>()
   #acceptTls: ((socket: Socket) => void) | undefined
+  #acceptDirect = (socket: Socket): void => void socket.destroy()
 
   constructor(components: TransportComponents, options: NetworkOptions) {
     this.#components = components
@@ -81,10 +89,16 @@ export class SocketTransport implements Transport, PeerPort {
     return () => (this.#acceptTls = undefined)
   }
 
+  /** Passes `accept` the TLS sockets that are not for `serveTls`. */
+  serveDirect(accept: (socket: Socket) => void): void {
+    this.#acceptDirect = accept
+  }
+
   createListener(): Listener {
     const listener = new PortListener({
       libp2p: (opened, from) => this.accept(opened, from),
-      tls: (socket) => (this.#acceptTls ? this.#acceptTls(socket) : socket.destroy()),
+      tls: (socket, greeting) =>
+        this.#acceptTls && !greeting.includes(DIRECT_ALPN) ? this.#acceptTls(socket) : this.#acceptDirect(socket),
     })
     this.#listeners.push(listener)
     return listener

@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Connection } from '@libp2p/interface'
@@ -10,7 +9,7 @@ import type { AccessTable, CallerKind, Plain, RouteAccess } from '../../../overl
 import { GUEST_ACTION, GUEST_HEADER, TOKEN_SCOPES } from '../../../overlay/index.ts'
 import { FILE_ROUTES } from '../../../xfs/service/index.ts'
 import { Connection as TransferConnection } from '../../../xfs/transport/connection.ts'
-import { parseInvitation, writeRequest, type Invitation } from '../../../xfs/transport/message.ts'
+import { writeRequest } from '../../../xfs/transport/message.ts'
 import { Machine, until } from '../../support/machine.ts'
 import { askRaw, loopbackOf, socketOf } from '../../support/raw-http.ts'
 import { streamOutcome } from '../net/outsider.ts'
@@ -55,7 +54,7 @@ let rules: AccessTable
 let jobId: string
 let guestSocket: string
 let asJob: Send
-let revokedTransfer: { invitation: Invitation; connection: TransferConnection }
+let revokedTransfer: TransferConnection
 
 beforeAll(async () => {
   await admin.up()
@@ -85,15 +84,15 @@ beforeAll(async () => {
     // The roster lists these keys, so only the certificates are wrong.
     'wrong-grid': await (await joined('foreign')).certify('wrong-grid'),
   }
-  const invitation = await transferInvitation(callers.revoked)
-  revokedTransfer = { invitation, connection: await openTransfer(invitation) }
-  await callers.revoked.disconnect()
+  revokedTransfer = await openTransfer(callers.revoked)
   await change(callers.revoked, 'revoked')
+  await until('the connection has closed', () => !revokedTransfer.isOpen)
+  await callers.revoked.disconnect()
   await change(callers['wrong-role'], 'node')
 }, 300_000)
 
 afterAll(async () => {
-  revokedTransfer?.connection.close()
+  revokedTransfer?.close()
   await Promise.all(Object.values(callers ?? {}).map((caller) => caller.disconnect()))
   await Promise.all([admin.end(), machine.end()])
 })
@@ -183,13 +182,8 @@ function asGuest(caller: TestCaller): Send {
   return sendTo({ socketPath: guestSocket }, () => ({ [GUEST_HEADER]: header }))
 }
 
-async function transferInvitation(caller: TestCaller): Promise<Invitation> {
-  return parseInvitation(await (await caller.fetch(sampleOf('POST /xfs/objects/invitation'))).json())
-}
-
-function openTransfer(invitation: Invitation): Promise<TransferConnection> {
-  const port = Number(/\/tcp\/(\d+)/.exec(target.addresses[0]!)![1])
-  return TransferConnection.open({ host: '127.0.0.1', port }, invitation)
+async function openTransfer(caller: TestCaller): Promise<TransferConnection> {
+  return new TransferConnection((await caller.openDirect('xfs'))!)
 }
 
 describe('the tables', () => {
@@ -285,17 +279,16 @@ describe('the file transfer port', () => {
   const read = (connection: TransferConnection): Promise<unknown> =>
     connection.ask([{ head, body: new Uint8Array() }], AbortSignal.timeout(60_000)).finally(() => connection.close())
 
-  test("accepts an admitted node's key and no other, and then asks for a capability", async () => {
-    const invitation = await transferInvitation(callers['wrong-role'])
-    expect(await read(await openTransfer(invitation))).toMatchObject([
+  test('accepts an admitted node, and then asks for a capability', async () => {
+    expect(await read(await openTransfer(callers['wrong-role']))).toMatchObject([
       { head: { error: { message: expect.stringContaining('capability') } } },
     ])
-    await expect(openTransfer({ ...invitation, key: randomBytes(32) })).rejects.toThrow()
   })
 
-  test('drops the connection and the key of a revoked node', async () => {
-    await expect(read(revokedTransfer.connection)).rejects.toThrow()
-    await expect(openTransfer(revokedTransfer.invitation)).rejects.toThrow()
+  test('drops the connection of a revoked node, and refuses another', async () => {
+    await expect(read(revokedTransfer)).rejects.toThrow()
+    expect(await callers.revoked.openDirect('xfs')).toBeUndefined()
+    await callers.revoked.disconnect()
   })
 })
 

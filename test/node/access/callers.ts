@@ -7,6 +7,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { encode } from '../../../node/codec/index.ts'
 import { createCrypto, createRuntime, generateKey, rawPrivateKey, type Key } from '../../../node/keys/index.ts'
 import { Exchange } from '../../../node/net/framing/exchange.ts'
+import type { DirectConnection } from '../../../overlay/contract/index.ts'
 import { createNetwork, type Network } from '../../../node/net/index.ts'
 import { selfSign } from '../../../node/vo/authority.ts'
 import { requestAdmission } from '../../../node/vo/joining/redemption.ts'
@@ -104,6 +105,15 @@ export class TestCaller {
 
   /** Sends an HTTP request as a node does. */
   async fetch({ path, ...init }: Sample): Promise<Response> {
+    return (await this.#asNode()).peerFetch(this.#target.id)(`http://peer${path}`, init)
+  }
+
+  /** Opens a direct connection to a plugin as a node does. */
+  async openDirect(plugin: string): Promise<DirectConnection | undefined> {
+    return (await this.#asNode()).directOf(plugin).open(this.#target.id, AbortSignal.timeout(60_000))
+  }
+
+  async #asNode(): Promise<Network> {
     const { id, addresses, grid } = this.#target
     const nothing = (): void => {}
     this.#network ??= await createNetwork(
@@ -116,7 +126,7 @@ export class TestCaller {
       },
     )
     this.#network.know(id, addresses)
-    return this.#network.peerFetch(id)(`http://peer${path}`, init)
+    return this.#network
   }
 
   readonly send: Send = async (sample) => {

@@ -108,6 +108,7 @@ describe('a non-member', () => {
         '/meshsub/1.0.0',
         '/meshsub/1.1.0',
         '/meshsub/1.2.0',
+        '/roost/direct/1',
         '/roost/forward/1',
         '/roost/grid/1',
         '/roost/http/1',

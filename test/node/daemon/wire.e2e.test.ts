@@ -61,6 +61,7 @@ const PROTOCOLS = [
   '/roost/http/1',
   '/roost/tunnel/1',
   '/roost/forward/1',
+  '/roost/direct/1',
   '/roost/kad/1',
   '/meshsub/1.0.0',
   '/meshsub/1.1.0',

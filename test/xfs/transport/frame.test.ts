@@ -43,7 +43,7 @@ test('a closed connection fails pending and future reads', async () => {
   const reader = new SocketReader(() => undefined)
   const waiting = reader.fill(new Uint8Array(10))
   reader.take(new Uint8Array(9))
-  reader.end('gone')
+  reader.end()
   await expect(waiting).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
   await expect(reader.fill(new Uint8Array(1))).rejects.toMatchObject({ code: 'CONNECTION_LOST' })
 })

@@ -1,18 +1,17 @@
 import { randomBytes } from 'node:crypto'
-import { once } from 'node:events'
-import { createServer as createTcpServer, type AddressInfo } from 'node:net'
-import { connect, createServer, type TLSSocket } from 'node:tls'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { seededRng } from '../../../overlay/index.ts'
-import type { Host } from '../../../overlay/contract/index.ts'
+import type { DirectConnection, Host } from '../../../overlay/contract/index.ts'
+import type { Network } from '../../../node/net/index.ts'
 import { createRuntime, generateKey } from '../../../node/keys/index.ts'
 import { OBJECT_BYTES_MAX, LocalObjects, SMALL_OBJECT_BYTES_MAX, type ObjectName } from '../../../xfs/protocol/index.ts'
 import { objectHash, type ObjectStore } from '../../../xfs/store/index.ts'
 import { Connection } from '../../../xfs/transport/connection.ts'
 import type { Frame } from '../../../xfs/transport/frame.ts'
 import { Listener } from '../../../xfs/transport/listener.ts'
-import { writeRequest, type Invitation } from '../../../xfs/transport/message.ts'
-import { PUTS_COUNT_MAX, TLS } from '../../../xfs/transport/parameters.ts'
+import { writeRequest } from '../../../xfs/transport/message.ts'
+import { PUTS_COUNT_MAX } from '../../../xfs/transport/parameters.ts'
+import { TestGrid, until } from '../../node/net/grid.ts'
 
 const runtime = createRuntime(generateKey())
 const host = { self: runtime.self, runtime, nodes: { get: () => undefined } as unknown as Host['nodes'] }
@@ -21,32 +20,25 @@ const name: ObjectName = { volume: 'home', hash: objectHash(object) }
 const request = { head: writeRequest({ method: 'get', name, capability: Buffer.of() }), body: new Uint8Array() }
 const never = new AbortController().signal
 
-const peerPort = createTcpServer()
-const endpoint = { host: '127.0.0.1', port: 0 }
+const grid = new TestGrid()
+let server: Network
+let somebody: Network
+let other: Network
 let listener: Listener
 
 beforeAll(async () => {
-  await once(peerPort.listen(0, endpoint.host), 'listening')
-  endpoint.port = (peerPort.address() as AddressInfo).port
+  ;[server, somebody, other] = (await grid.addConnected(3)).map(({ network }) => network) as [Network, Network, Network]
   const store = { get: async () => object, put: async () => undefined } as unknown as ObjectStore
   const own = new LocalObjects({ host, store, check: () => undefined })
-  const serveTls = (accept: (socket: object) => void): (() => void) => {
-    peerPort.on('connection', accept)
-    return () => void peerPort.close()
-  }
-  listener = new Listener({ host: { ...host, peerPort: { endpoints: () => [endpoint], serveTls } }, own })
+  listener = new Listener({ host: { direct: server.directOf('xfs') }, own })
 })
 
-afterAll(() => listener.close())
+afterAll(async () => {
+  listener.close()
+  await grid.stop()
+})
 
 describe('a listener', () => {
-  it('rejects connections without a key that it issued', async () => {
-    const invitation = listener.invite('somebody')
-    for (const wrong of [{ key: randomBytes(32) }, { identity: 'somebody' }])
-      await expect(Connection.open(endpoint, { ...invitation, ...wrong })).rejects.toThrow()
-    await expectServed(invitation)
-  })
-
   it('keeps serving after malformed input', async () => {
     const rng = seededRng(7)
     const good = Buffer.concat([
@@ -69,14 +61,14 @@ describe('a listener', () => {
     const half = JSON.stringify({ ...request.head, method: 'put' })
     for (let round = 0; round < 40; round++)
       bad.push(Buffer.concat([lengths(half.length, OBJECT_BYTES_MAX), Buffer.from(half), Buffer.alloc(1_000)]))
-    for (const [index, bytes] of bad.entries()) await sendAndEnd(listener.invite(`peer ${index % 7}`), bytes)
-    await expectServed(listener.invite('somebody'))
+    for (const bytes of bad) await sendAndEnd(bytes)
+    await expectServed()
   })
 
   it('rejects a batch that would need more memory than one object', async () => {
     const put = (bytesCount: number) => ({ head: { ...request.head, method: 'put' }, body: Buffer.alloc(bytesCount) })
     const ask = async (...batch: Frame[]): Promise<Frame[]> => {
-      const connection = await Connection.open(endpoint, listener.invite('somebody'))
+      const connection = new Connection(await open(somebody))
       return connection.ask(batch, never).finally(() => connection.close())
     }
     const full = Array.from({ length: PUTS_COUNT_MAX }, () => put(SMALL_OBJECT_BYTES_MAX))
@@ -86,70 +78,53 @@ describe('a listener', () => {
   })
 
   it('keeps serving others while one peer stops reading', async () => {
-    const greedy = listener.invite('greedy')
     const frame = JSON.stringify(request.head)
     const sockets = await Promise.all(
       Array.from({ length: 20 }, async () => {
-        const socket = await open(greedy)
-        socket.pause()
+        const socket = await open(other)
         for (let count = 0; count < 5; count++)
           socket.write(Buffer.concat([lengths(frame.length, 0), Buffer.from(frame)]))
         return socket
       }),
     )
-    await expectServed(listener.invite('somebody'))
-    for (const socket of sockets) socket.destroy()
+    await expectServed()
+    for (const socket of sockets) socket.close()
   })
 })
 
 it('reports a connection that closes in the middle of an object', async () => {
-  const connection = await connectionTo((socket) =>
-    socket.once('data', () => socket.end(Buffer.concat([lengths(4, 1_000), Buffer.from('null'), Buffer.alloc(999)]))),
-  )
+  const truncated = Buffer.concat([lengths(4, 1_000), Buffer.from('null'), Buffer.alloc(999)])
+  const stop = server.directOf('broken').serve((socket) => {
+    const take = (): boolean => {
+      socket.write(truncated)
+      socket.end()
+      return true
+    }
+    socket.read({ take, end() {} })
+  })
+  onTestFinished(stop)
+  const connection = new Connection(await open(somebody, 'broken'))
   await expect(connection.ask([request], never)).rejects.toMatchObject({ code: 'CONNECTION_LOST', certain: false })
   expect(connection.isOpen).toBe(false)
 })
 
-/** Connects to a custom server that runs until the test ends. */
-async function connectionTo(serve: (socket: TLSSocket) => unknown): Promise<Connection> {
-  const key = randomBytes(32)
-  const server = createServer({ ...TLS, pskCallback: () => key }, (socket) => {
-    serve(socket.on('error', () => undefined))
-  })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const { port } = server.address() as AddressInfo
-  const connection = await Connection.open({ ...endpoint, port }, { identity: 'x', key })
-  onTestFinished(() => {
-    connection.close()
-    server.close()
-  })
-  return connection
-}
-
-async function expectServed(invitation: Invitation): Promise<void> {
-  const connection = await Connection.open(endpoint, invitation)
+async function expectServed(): Promise<void> {
+  const connection = new Connection(await open(somebody))
   for (let round = 0; round < 2; round++)
     expect(Buffer.compare((await connection.ask([request], never))[0]!.body, object)).toBe(0)
   connection.close()
 }
 
-async function open({ identity, key }: Invitation): Promise<TLSSocket> {
-  const socket = connect({
-    ...TLS,
-    ...endpoint,
-    pskCallback: () => ({ psk: key, identity }),
-    checkServerIdentity: () => undefined,
-  })
-  socket.on('error', () => undefined)
-  await once(socket, 'secureConnect')
-  return socket
+async function open(from: Network, plugin = 'xfs'): Promise<DirectConnection> {
+  return (await from.directOf(plugin).open(server.self, never))!
 }
 
-async function sendAndEnd(invitation: Invitation, bytes: Uint8Array): Promise<void> {
-  const socket = await open(invitation)
-  socket.resume()
-  socket.end(bytes)
-  await once(socket, 'close')
+async function sendAndEnd(bytes: Uint8Array): Promise<void> {
+  const socket = await open(other)
+  socket.read({ take: () => true, end() {} })
+  socket.write(bytes)
+  socket.end()
+  await until('the listener has closed its end', () => server.metrics()['direct_connections_count'] === 0)
 }
 
 function lengths(headBytes: number, bodyBytes: number): Buffer {

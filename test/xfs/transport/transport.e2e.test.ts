@@ -13,17 +13,18 @@ const options = { capability: CAPABILITY }
 let directory: string
 let far: ObjectNode
 let near: ObjectNode
-/** Has no direct address for `far`, as if there were a firewall between them. */
+/** Opens no direct connection to `far`, as if there were a firewall between them. */
 let behindFirewall: ObjectNode
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'roost-transfer-'))
-  const start = (label: string): Promise<ObjectNode> => startObjectNode(join(directory, label), 100 * OBJECT_BYTES_MAX)
+  const start = (label: string, hasDirect = true): Promise<ObjectNode> =>
+    startObjectNode(join(directory, label), 100 * OBJECT_BYTES_MAX, { hasDirect })
   far = await start('far')
   near = await start('near')
-  behindFirewall = await start('behind')
+  behindFirewall = await start('behind', false)
   await near.meet(far.network.self, far.network.addresses())
-  await behindFirewall.meet(far.network.self, far.network.addresses(), { hasHosts: false })
+  await behindFirewall.meet(far.network.self, far.network.addresses())
 })
 
 afterAll(async () => {
@@ -34,8 +35,8 @@ afterAll(async () => {
 const requestsOverLibp2p = (): number => far.network.metrics()['http_requests'] ?? 0
 
 describe.each([
-  ['over direct connections', () => near, 1],
-  ['over the libp2p fallback', () => behindFirewall, 5],
+  ['over direct connections', () => near, 0],
+  ['over the libp2p fallback', () => behindFirewall, 4],
 ] as const)('objects, %s', (_way, asking, requestsCount) => {
   it('are stored on another node with a signed acknowledgement, and fetched again', async () => {
     const { objects } = asking().transfer

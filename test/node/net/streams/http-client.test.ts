@@ -1,9 +1,9 @@
 // @module-tag slow
-import type { Connection } from '@libp2p/interface'
 import { streamPair } from '@libp2p/utils'
 import { expect, test } from 'vitest'
 import { Counters } from '../../../../node/net/base/counters.ts'
 import { HttpClient } from '../../../../node/net/streams/http.ts'
+import { StreamSocket } from '../../../../node/net/streams/stream-socket.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 
 test('a form that is cancelled before it is sent causes no uncaught error', async () => {
@@ -23,7 +23,7 @@ test.each([
   const reason = new RoostError('CONNECTION_LOST', 'keepalive timed out')
   const [stream, remote] = await streamPair()
   remote.addEventListener('message', () => stream.abort(reason))
-  const open = async () => (when === 'before' ? Promise.reject(reason) : { stream, connection: {} as Connection })
+  const open = async () => (when === 'before' ? Promise.reject(reason) : new StreamSocket(stream, 'peer'))
   const client = new HttpClient({ peerName: String, counters: new Counters(), open })
   const sent = client.fetchFrom('peer')('http://peer/jobs', { method: 'POST', body: 'job' })
   await expect(sent).rejects.toMatchObject({ code: 'CONNECTION_LOST', certain })

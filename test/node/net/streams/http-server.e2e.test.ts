@@ -4,6 +4,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { afterEach, describe, expect, test } from 'vitest'
 import { Counters } from '../../../../node/net/base/counters.ts'
 import { HttpServer, type HttpListener } from '../../../../node/net/streams/http.ts'
+import { StreamSocket } from '../../../../node/net/streams/stream-socket.ts'
 import { until } from '../grid.ts'
 import { streamOutcome, makeOutsider } from '../outsider.ts'
 
@@ -33,11 +34,13 @@ async function serve(
   servers.push(server)
   const [here, there] = [await makeOutsider(), await makeOutsider()]
   nodes.push(here, there)
-  await there.handle('/http', (stream: Stream, connection: Connection) => server.accept(stream, connection))
+  const accept = (stream: Stream, { remotePeer }: Connection): void =>
+    server.accept(new StreamSocket(stream, remotePeer.toString()))
+  await there.handle('/http', accept)
   // Imitate a busy daemon, which sees a request and the stream's end at the same time.
   await there.handle('/http-late', async (stream: Stream, connection: Connection) => {
     await once(stream, 'close')
-    server.accept(stream, connection)
+    accept(stream, connection)
   })
   const connection = await here.dial(multiaddr(String(there.getMultiaddrs()[0]!)))
   return { counters, server, blamed, open: (protocol = '/http') => connection.newStream(protocol) }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { parsePeerAddress } from '../../../../node/config/index.ts'
 import { describeAddress, endpointOf } from '../../../../node/net/base/index.ts'
+import { endpointsOf } from '../../../../node/net/direct/endpoints.ts'
 import { holePunchWire } from '../../../../node/net/hole-punch.ts'
 import { proxyConnector } from '../../../../node/net/transport/proxy.ts'
-import { endpointsOf } from '../../../../xfs/transport/hosts.ts'
 
 test.each([
   ['Lab-2', 'lab-2:7667'],
@@ -66,7 +66,7 @@ test.each(['127.0.0.1', '0.0.0.0', '::1', '::ffff:127.0.0.1', '0:0:0:0:0:0:0:1',
   },
 )
 
-test('object connections use a forwarded peer port', () => {
+test('direct connections use a forwarded peer port', () => {
   const addresses = [
     '/dns/web/tcp/443/tls/ws/p2p/a',
     '/dns/relay/tcp/1/p2p/b/p2p-circuit/p2p/a',

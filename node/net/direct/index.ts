@@ -1,0 +1,1 @@
+export { DIRECT_PROTOCOL, DirectConnector, KEYS_PER_CONNECTION_MAX } from './connector.ts'
