@@ -35,10 +35,10 @@ const SCHEDULER_LAYERS = {
   policy: 'base jobspec model ports',
   quota: 'base jobspec model ports log',
   why: 'base scheduling jobspec model ports reservations',
-  custody: 'base jobspec model ports policy log why',
+  custody: 'base jobspec model ports policy log why placement',
   worker: 'base scheduling jobspec model actions ports policy quota reservations why',
   placement: 'base scheduling jobspec model actions ports policy quota log why',
-  controller: 'base jobspec model actions ports policy quota log why placement',
+  controller: 'base jobspec model actions ports policy quota log why placement custody',
   agent: '[a-z]*',
 }
 

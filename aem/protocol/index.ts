@@ -9,6 +9,7 @@ export {
   readReading,
   readUpdate,
   signedNameOf,
+  amendmentFor,
   type JobAction,
   type TerminalSize,
 } from './actions/index.ts'
@@ -102,6 +103,9 @@ export {
   statesOfGroups,
   isAuthenticRecord,
   isFinal,
+  keeperList,
+  needsFolder,
+  needsKeepers,
   isUnplaced,
   isGrowing,
   JOB_STATES,
@@ -179,7 +183,6 @@ export {
   attributeWarnings,
   firstSearchOf,
   hasLargeFolder,
-  isLargeFolder,
   whereOf,
 } from './placement/index.ts'
 export type {
@@ -191,6 +194,9 @@ export type {
   JobPorts,
   CommonPorts,
   ControllerPorts,
+  CopyOrder,
+  CopyState,
+  KeepersPort,
   ReachedHosts,
   WorkerPorts,
   JobProgress,
@@ -424,9 +430,11 @@ export {
   withCountersignatures,
   type ChainPorts,
 } from './children/index.ts'
+export { amend } from './jobspec/index.ts'
 export { quotaShortageOf, requireWithinQuota } from './quota/index.ts'
 export {
   candidatesFor,
+  inputCopiesCountOf,
   permittedNodes,
   planCustody,
   standingOf,

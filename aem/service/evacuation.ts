@@ -1,4 +1,5 @@
 import type { Evacuation } from '../../overlay/contract/index.ts'
+import type { OnlyCopies } from './keepers/index.ts'
 import type { ResultService } from './results/index.ts'
 import type { LazySavedFiles } from './resume/index.ts'
 import type { BackEnd } from '../execution/index.ts'
@@ -10,6 +11,7 @@ export function evacuationOf(
   launcher: BackEnd,
   { mover }: ResultService,
   savedFiles: LazySavedFiles,
+  onlyCopies: OnlyCopies,
 ): Evacuation {
   const units = (): UnitOrder[] => agent.running().flatMap(({ order }) => (order.attached ? [] : order))
   return {
@@ -23,10 +25,11 @@ export function evacuationOf(
     async moveResults(options) {
       const results = await mover.move(options)
       const saved = savedFiles.status(options)
+      const inputs = await onlyCopies.status(options)
       return {
         ...results,
-        pendingCount: results.pendingCount + saved.pendingCount,
-        losses: [...results.losses, ...saved.losses],
+        pendingCount: results.pendingCount + saved.pendingCount + inputs.pendingCount,
+        losses: [...results.losses, ...saved.losses, ...inputs.losses],
       }
     },
   }

@@ -39,6 +39,11 @@ export function verifyLogged(
   const statement = first?.type === 'submitted' ? first.statement : undefined
   if (statement === undefined || jobIdOf(statement, host.runtime.crypto) !== jobId)
     throw new RoostError('DENIED', `the log of job ${jobId} does not start with its signed submission`)
+  return VerifiedSubmission.verify(statement, lastingCheckWith(host))
+}
+
+/** Returns a check that accepts requests which have outlived their certificates and sessions. */
+export function lastingCheckWith(host: Pick<Host, 'trust' | 'runtime'>): CheckStatement {
   const check: CheckStatement = (value, action, options) => {
     try {
       return checkWith(host)(value, action, options)
@@ -48,5 +53,5 @@ export function verifyLogged(
       return { owner: host.trust.checkLasting(signed, action).id, body: signed.statement.body }
     }
   }
-  return VerifiedSubmission.verify(statement, withCountersignatures(check, chainPortsOf(host)))
+  return withCountersignatures(check, chainPortsOf(host))
 }

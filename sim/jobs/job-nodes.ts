@@ -6,6 +6,7 @@ import {
   LocalJobStore,
   SUBMIT_ACTION,
   isFinal,
+  needsKeepers,
   viewOf,
   type CheckStatement,
   type JobEvent,
@@ -26,6 +27,7 @@ import { AWAY, DiskTimers, diskWire, type NodeHost, type Simulation } from '../e
 import { MachineGroups, SILENT, type GroupDirectory, type MachineGroupsParts } from '../groups/index.ts'
 import type { KnownNodes } from '../oracle/index.ts'
 import { copyWork } from './checkpoints.ts'
+import { KeptInputs } from './kept-inputs.ts'
 import { SubmitNode } from './submit-node.ts'
 import { Machine, type MachineBugs, type Process } from './machine.ts'
 import type { JobsGrid } from './invariants.ts'
@@ -80,6 +82,7 @@ export class JobNodes implements JobsGrid {
   readonly feeds = new Map<JobId, readonly JobEvent[]>()
   /** The first internal error, if any. */
   internalError: string | undefined
+  readonly inputs = new KeptInputs()
   readonly submitNodes = new Map<PeerId, SubmitNode>()
   readonly #simulation: Simulation
   readonly #bugs: MachineBugs
@@ -149,7 +152,15 @@ export class JobNodes implements JobsGrid {
       interimJobs: () => localJobs.resumeInterim(),
       keeps: (jobId) => logGroups.keeps(jobId),
       replicasOf: (origin) => logGroups.replicasOf(origin),
-      onJobEvent: (_event, view) => {
+      isNodeLeaving: (node) => groups.recovery.retiring.has(node),
+      keepers: {
+        policy: undefined,
+        isOverdue: (node) => logGroups.isOverdue(node),
+        copy: (order) => this.inputs.copy(order, env, (from, to) => this.services.has(to) && this.#reaches(from, to)),
+        copyCheckpoints: async (job, to) => copyWork(job, logGroups.replicasOf(job.controller), [self, to], reach),
+      },
+      onJobEvent: (event, view) => {
+        this.internalError ??= this.inputs.faultIn(event, view)
         if (isFinal(view.state)) this.#endings.set(view.id, view)
         this.#submitNodeAt(view.controller).noteWritten(self, logGroups.replicasOf(view.controller))
       },
@@ -161,12 +172,7 @@ export class JobNodes implements JobsGrid {
       copiesCount,
       localJobs,
       jobLogs,
-      inputs: {
-        spread: async () => {},
-        spreadCheckpoints: async (job, others) =>
-          copyWork(job, logGroups.replicasOf(job.controller), [self, ...others], reach),
-        remove: async () => {},
-      },
+      removeInputs: async () => {},
       matchesStatement: () => true,
       archive: async () => {},
       expired: () => [],
@@ -369,7 +375,9 @@ export class JobNodes implements JobsGrid {
     const service = this.services.get(leader)!
     if (leader !== at && !service.leaderships.some(({ origin }) => origin === at))
       throw new RoostError('CONTROLLER_SUPERSEDED', 'the controller has changed')
-    const accepted = service.submit(service.verify(statement), { isInterim })
+    const verified = service.verify(statement)
+    const keepers = needsKeepers(verified.submission) ? this.inputs.store(jobIdOf(statement, this.#crypto!), at) : []
+    const accepted = service.submit(verified, { isInterim, keepers })
     const timeOut = async (): Promise<never> => {
       await this.#sleep(FORWARD_MS)
       throw new RoostError('CALL_TIMEOUT', 'the controller did not reply', { certain: false })

@@ -44,6 +44,7 @@ export const PLAIN_CONTROLLER = {
   isAdmin: () => false,
   keeps: async () => false,
   replicasOf: () => [],
+  keepers: undefined,
   folderWorkersOf: () => [],
   roundTripMsTo: undefined,
   reachedFrom: undefined,

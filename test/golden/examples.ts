@@ -839,6 +839,11 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'aem-1-permit-reply', parse: jobWire.parseReply, examples: { permit: { type: 'permit', permit } } },
   { name: 'job-events-5-service', parse: parseJobEvent, examples: serviceEvent },
   {
+    name: 'job-events-7-keepers',
+    parse: parseJobEvent,
+    examples: { kept: { type: 'kept', keepers: [peer], number: 2, atMs: 1 } },
+  },
+  {
     name: 'job-log-6-command',
     parse: (value) => new ReplicatedJobLog().command(value, 'command'),
     examples: logCommand,

@@ -27,7 +27,7 @@ export const THRESHOLDS: readonly Threshold[] = [
   ['aem/protocol/controller/wait-queue.ts PLACING_COUNT_MAX', 'count', 'jobs'],
   ['aem/store/job-archive.ts PAGE_COUNT', 'count', 'jobs'],
   ['aem/client/job-inputs.ts INPUT_BYTES_MAX', 'total', 'inputs'],
-  ['aem/service/staging/input-replication.ts BACKGROUND_BYTES_MAX', 'total', 'inputs'],
+  ['aem/service/keepers/input-keeper.ts BACKGROUND_BYTES_MAX', 'total', 'inputs'],
   ['aem/commands/interactive/session.ts INPUT_BYTES_MAX', 'total', 'stdin'],
 
   // Folders

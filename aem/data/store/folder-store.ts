@@ -243,6 +243,18 @@ export class FolderStore {
     }
   }
 
+  /** Lists the jobs that keep a snapshot here, with the Unix time in milliseconds at which each last asked for that. */
+  async pins(): Promise<Map<JobId, number>> {
+    const pins = new Map<JobId, number>()
+    for (const owner of (await readdir(this.root).catch(unlessMissing)) ?? [])
+      for (const file of (await readdir(join(this.root, owner, 'uses')).catch(unlessMissing)) ?? []) {
+        const [, jobId] = file.split('.')
+        const status = jobId && statSync(join(this.root, owner, 'uses', file), { throwIfNoEntry: false })
+        if (status) pins.set(jobId, status.mtimeMs)
+      }
+    return pins
+  }
+
   /** Records a use of the snapshot, unless this method has just done so. */
   keepInUse(name: SnapshotName): void {
     const use = { key: snapshotKey(name), atMs: this.#options.wallMs() }

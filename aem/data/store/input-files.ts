@@ -1,13 +1,15 @@
 import { hash } from 'node:crypto'
-import { createReadStream, existsSync } from 'node:fs'
+import { createReadStream, existsSync, readdirSync, rmdirSync } from 'node:fs'
 import { mkdir, readdir, rm, stat, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { toWebStream } from '../../../lib/common/streams/index.ts'
 import { writeFileAtomic } from '../../../lib/common/disk/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 import { isJobId, SECRETS_INPUT, type InputFile, type JobId } from '../../protocol/index.ts'
 import { requireCipher, SECRETS_BYTES_MAX, type DiskCipher } from '../../secrets/index.ts'
+import { unlessMissing } from './chunk-packs.ts'
 
 /** The limit on encrypted secrets, with room for the cipher's nonce and tag. */
 const STORED_SECRETS_BYTES_MAX = SECRETS_BYTES_MAX + 1_024
@@ -19,8 +21,6 @@ const STORED_SECRETS_BYTES_MAX = SECRETS_BYTES_MAX + 1_024
 export class InputFiles {
   readonly #root: string
   readonly #cipher: DiskCipher | undefined
-  readonly #mayHaveSecrets = new Set<JobId>()
-  #hasScanned = false
 
   constructor(root: string, cipher?: DiskCipher) {
     this.#cipher = cipher
@@ -41,11 +41,9 @@ export class InputFiles {
         await writeFileAtomic(join(directory, sha256), stored)
       }
     } catch (thrown) {
-      // An earlier copy may count towards the majority.
+      // An earlier copy may be named in the job's log.
       if (isNew) await rm(directory, { recursive: true, force: true })
       throw diskError(thrown, 'cannot store the input files', 'STORE_FAILED')
-    } finally {
-      if (inputs.some(({ name }) => name === SECRETS_INPUT)) this.#mayHaveSecrets.add(jobId)
     }
   }
 
@@ -67,55 +65,55 @@ export class InputFiles {
     return toWebStream(createReadStream(file))
   }
 
-  /** Returns the jobs whose secrets may be stored here. After a restart, that is at first every job with files. */
-  async mayHaveSecrets(): Promise<ReadonlySet<JobId>> {
-    if (!this.#hasScanned)
-      for (const name of await namesIn(this.#root)) if (isJobId(name)) this.#mayHaveSecrets.add(name)
-    this.#hasScanned = true
-    return new Set(this.#mayHaveSecrets)
+  /** Reads a job's files, by their hashes. Throws `RECORD_NOT_FOUND` or `OBJECT_CORRUPT` unless all are intact. */
+  async readAll(jobId: JobId, inputs: readonly InputFile[]): Promise<Map<string, Uint8Array>> {
+    const files = new Map<string, Uint8Array>()
+    for (const input of inputs) {
+      const bytes = await buffer(await this.read(jobId, input))
+      if (hash('sha256', bytes) !== input.sha256)
+        throw new RoostError('OBJECT_CORRUPT', `the stored input file ${JSON.stringify(input.name)} is damaged`)
+      files.set(input.sha256, bytes)
+    }
+    return files
   }
 
-  /** Leaves a job that was submitted without secrets out of `mayHaveSecrets`. */
-  noteNoSecrets(jobId: JobId): void {
-    this.#mayHaveSecrets.delete(jobId)
-  }
-
-  /** Returns when a job's secrets were stored, in Unix milliseconds, or undefined if they are not. */
-  async secretsStoredAtMs(jobId: JobId): Promise<number | undefined> {
-    return this.#withSecrets(jobId, async ([found]) => {
-      if (found) this.#mayHaveSecrets.add(jobId)
-      return found?.mtimeMs
-    })
-  }
-
-  /** Deletes a job's secrets. Its other files stay, for `roost rerun --same`. */
-  async removeSecrets(jobId: JobId): Promise<void> {
-    await this.#withSecrets(jobId, async (found) => {
-      for (const { path } of found) await rm(path, { force: true })
-    })
+  /** Lists the jobs that have files here, with the Unix time in milliseconds at which those last changed. */
+  async list(): Promise<Map<JobId, number>> {
+    const jobs = new Map<JobId, number>()
+    for (const name of (await namesIn(this.#root)).filter(isJobId)) {
+      const status = await stat(this.#directory(name)).catch(unlessMissing)
+      if (status) jobs.set(name, status.mtimeMs)
+    }
+    return jobs
   }
 
   /**
-   * Finds a job's secrets, and takes it out of `mayHaveSecrets` unless that fails or they are written again meanwhile. The
-   * job's log may be gone, so they are recognised as the file that, being encrypted, does not have its name as its hash.
+   * Deletes a job's secrets. Its other files stay, for `roost rerun --same`. The job's log may be gone, so the secrets are
+   * recognised as the file that, being encrypted, does not have its name as its hash.
    */
-  async #withSecrets<Result>(
-    jobId: JobId,
-    use: (found: readonly { readonly path: string; readonly mtimeMs: number }[]) => Promise<Result>,
-  ): Promise<Result> {
-    this.#mayHaveSecrets.delete(jobId)
+  removeSecrets(jobId: JobId): Promise<void> {
+    return this.#removeWhere(
+      jobId,
+      async (path, name) =>
+        (await stat(path)).size <= STORED_SECRETS_BYTES_MAX && hash('sha256', await readFile(path)) !== name,
+    )
+  }
+
+  /** Deletes a job's input files and secrets, and nothing else that its directory holds. */
+  async removeFiles(jobId: JobId): Promise<void> {
+    await this.#removeWhere(jobId, async () => true)
+    const directory = this.#directory(jobId)
+    if (existsSync(directory) && readdirSync(directory).length === 0) rmdirSync(directory)
+  }
+
+  async #removeWhere(jobId: JobId, isUnwanted: (path: string, name: string) => Promise<boolean>): Promise<void> {
     try {
-      const found = []
       for (const name of (await namesIn(this.#directory(jobId))).filter((one) => /^[0-9a-f]{64}$/.test(one))) {
         const path = join(this.#directory(jobId), name)
-        const { size, mtimeMs } = await stat(path)
-        if (size <= STORED_SECRETS_BYTES_MAX && hash('sha256', await readFile(path)) !== name)
-          found.push({ path, mtimeMs })
+        if (await isUnwanted(path, name)) await rm(path, { force: true })
       }
-      return await use(found)
     } catch (thrown) {
-      this.#mayHaveSecrets.add(jobId)
-      throw diskError(thrown, `cannot delete the secrets of job ${jobId}`, 'STORE_FAILED')
+      throw diskError(thrown, `cannot delete the inputs of job ${jobId}`, 'STORE_FAILED')
     }
   }
 
@@ -123,12 +121,6 @@ export class InputFiles {
   async remove(jobId: JobId): Promise<void> {
     const directory = this.#directory(jobId)
     if (existsSync(directory)) await rm(directory, { recursive: true, force: true })
-    this.#mayHaveSecrets.delete(jobId)
-  }
-
-  /** Removes the files of all jobs not in `known`, which a crash can leave behind. */
-  async sweep(known: ReadonlySet<JobId>): Promise<void> {
-    for (const name of await namesIn(this.#root)) if (isJobId(name) && !known.has(name)) await this.remove(name)
   }
 
   #directory(jobId: JobId): string {

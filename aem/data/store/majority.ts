@@ -17,6 +17,3 @@ export function toMajority(copies: readonly Promise<unknown>[]): Promise<void> {
   for (const copy of copies) copy.then(onDone, onFailed)
   return promise
 }
-
-/** Stands for the copy that this node already has. */
-export const LOCAL_COPY: Promise<void> = Promise.resolve()

@@ -259,10 +259,13 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   /**
    * Accepts a job, which is durable when the promise resolves. Resending a request returns the same job, and so does an equal
    * job with the same idempotency key. Fails with `CONFLICT` if the key belongs to a different job, `JOB_MALFORMED` if the
-   * request is too large, `STATEMENT_STALE`, `BUSY` at `JOBS_COUNT_MAX`, or an error of the store.
+   * request is too large, `STATEMENT_STALE`, `BUSY` at `JOBS_COUNT_MAX`, or an error of the store. `keepers` must have its inputs.
    */
-  submit(verified: VerifiedSubmission, { isInterim = false } = {}): Promise<JobView> {
-    return this.#isOpen ? this.#intake!.submit(verified, isInterim) : Promise.reject(notReady())
+  submit(
+    verified: VerifiedSubmission,
+    { isInterim = false, keepers = [] as readonly PeerId[] } = {},
+  ): Promise<JobView> {
+    return this.#isOpen ? this.#intake!.submit(verified, isInterim, keepers) : Promise.reject(notReady())
   }
 
   /** Returns the existing job with this submission's id or idempotency key, including archived jobs. */

@@ -1,4 +1,4 @@
-import { BoundedSet, type Runtime } from '../../../overlay/index.ts'
+import { BoundedSet, type PeerId, type Runtime } from '../../../overlay/index.ts'
 import {
   REPLICATED_STATEMENT_BYTES_MAX,
   jobIdOf,
@@ -37,7 +37,7 @@ export class SubmissionIntake {
     this.#options = options
   }
 
-  async submit(verified: VerifiedSubmission, isInterim: boolean): Promise<JobView> {
+  async submit(verified: VerifiedSubmission, isInterim: boolean, keepers: readonly PeerId[]): Promise<JobView> {
     const { statement, submission } = verified
     requireSizeLimit(statement, this.#options.statementBytesMax ?? STATEMENT_BYTES_MAX)
     const jobId = jobIdOf(statement, this.#runtime.crypto)
@@ -54,7 +54,7 @@ export class SubmissionIntake {
     if (quotas) requireWithinQuota(quotas, verified.owner, submission.description, this.#runtime.wallMs)
     if (!this.#retryable.has(jobId)) verified.consumeNonce()
     this.#retryable.add(jobId)
-    const view = await controller.jobs.accept(jobId, verified)
+    const view = await controller.jobs.accept(jobId, verified, keepers)
     this.#retryable.delete(jobId)
     return view
   }

@@ -209,11 +209,11 @@ export class JobTable {
   }
 
   /** Logs and starts a new job. It is durable when the promise resolves. */
-  async accept(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
+  async accept(jobId: JobId, checked: VerifiedSubmission, keepers: readonly PeerId[]): Promise<JobView> {
     this.#keys.keep(jobId, checked)
     const accepting = checked.submission.description.parent
-      ? this.#acceptChild(jobId, checked)
-      : this.#accept(jobId, checked)
+      ? this.#acceptChild(jobId, checked, keepers)
+      : this.#accept(jobId, checked, keepers)
     this.#accepting.set(jobId, accepting)
     try {
       return await accepting
@@ -243,18 +243,18 @@ export class JobTable {
   }
 
   /** Admits one child of a family at a time, while its submitter can be neither cancelled nor requeued. */
-  async #acceptChild(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
+  async #acceptChild(jobId: JobId, checked: VerifiedSubmission, keepers: readonly PeerId[]): Promise<JobView> {
     const parent = this.parentOf(checked.submission)
     const submitter = this.#submitterOf(checked.submission)
     if (!parent || !submitter) throw new RoostError('DENIED', `the parent of job ${jobId} is not in this job log`)
     const admit = async (): Promise<JobView> => {
       requireAdmissible(jobId, checked, { parent: parent.view, submitter: submitter.view }, this.childrenOf(parent.id))
-      return this.#accept(jobId, checked)
+      return this.#accept(jobId, checked, keepers)
     }
     return parent.whileUnchanged(submitter === parent ? admit : () => submitter.whileUnchanged(admit))
   }
 
-  async #accept(jobId: JobId, checked: VerifiedSubmission): Promise<JobView> {
+  async #accept(jobId: JobId, checked: VerifiedSubmission, keepers: readonly PeerId[]): Promise<JobView> {
     const { owner, body, statement } = checked
     this.#evictIfFull()
     const event: JobEvent = {
@@ -264,6 +264,7 @@ export class JobTable {
       controller: this.#leadership.origin,
       body,
       statement,
+      ...(keepers.length > 0 && { keepers }),
       number: 1,
       atMs: Math.floor(this.#context.runtime.wallMs),
     }

@@ -1,6 +1,7 @@
 import { Backoff, LEDGER_UNAVAILABLE } from '../../../overlay/index.ts'
 import { checkpointGapMs } from '../actions/index.ts'
 import { FOLLOW_MS, PLACE_BACKOFF, QUEUED_EVENT_GAP_MS, RETRY_BACKOFF, shorten, submittedIdOf } from '../base/index.ts'
+import { KeeperRepair } from '../custody/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import {
   EXIT_CODES,
@@ -61,6 +62,7 @@ export class JobLifecycle {
   readonly #monitor: UnitMonitor
   readonly #checkpointer: Checkpointer
   readonly #fileSaver: FileSaver
+  readonly #keeperRepair: KeeperRepair | undefined
 
   constructor({ context, ports, leadership, table, placer, queue, reports, graceMs }: JobLifecycleDependencies) {
     this.#context = context
@@ -75,6 +77,7 @@ export class JobLifecycle {
     this.#dependencyWaiter = new DependencyWaiter(context, ports)
     this.#checkpointer = new Checkpointer(context, leadership)
     this.#fileSaver = new FileSaver(context, leadership, ports.nodes)
+    this.#keeperRepair = ports.keepers && new KeeperRepair(context, ports, ports.keepers)
     this.#monitor = new UnitMonitor({
       context,
       nodes: ports.nodes,
@@ -113,6 +116,7 @@ export class JobLifecycle {
 
   /** Runs a job until it ends or is parked. `loggedMs` is when its reason for waiting was last logged. */
   async drive(job: ControlledJob, loggedMs = -Infinity): Promise<void> {
+    this.#keeperRepair?.track(job)
     if (mayReplaceOthers(job.view)) await replaceEarlierChildren(this.#context, this.#table, this.#ends, job)
     const array = this.#table.arrayRun(job.id)
     if (array) {

@@ -1,3 +1,5 @@
 export { candidatesFor, standingOf, type StandingPorts } from './candidates.ts'
+export { inputCopiesCountOf } from './input-copies.ts'
+export { KeeperRepair } from './keeper-repair.ts'
 export { permittedNodes, type PermissionPorts, type PrivateJob } from './permitted-nodes.ts'
 export { planCustody, type CustodyNodes, type CustodyPlan, type Standing, type Wanted } from './plan.ts'

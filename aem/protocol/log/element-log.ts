@@ -85,7 +85,7 @@ export function elementReader(element: number): (event: JobEvent) => readonly Jo
 
 /** Derives an element's `submitted` event from the array's. */
 export function submissionOf(array: JobEvent, { element, atMs }: { element: number; atMs: number }): JobEvent {
-  const submitted = array as JobEvent & { readonly type: 'submitted' }
+  const { keepers: _keepers, ...submitted } = array as JobEvent & { readonly type: 'submitted' }
   return { ...submitted, jobId: elementIdOf(submitted.jobId, element), atMs }
 }
 

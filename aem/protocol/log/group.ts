@@ -46,6 +46,17 @@ export function membersOf(group: GroupState | undefined): readonly PeerId[] {
   return [...voters.map(({ peer }) => peer), ...learners]
 }
 
+/** Leaves out the standbys that are down or, as far as this node can tell, out of sync. */
+export function withoutAbsentStandbys(
+  replicas: readonly PeerId[],
+  group: GroupState | undefined,
+  { self, nodes }: Pick<LogHost, 'self' | 'nodes'>,
+): readonly PeerId[] {
+  const isPresent = (peer: PeerId): boolean =>
+    peer === self || (nodes.get(peer)?.state === 'alive' && (group?.syncedStandbys?.includes(peer) ?? true))
+  return replicas.filter((peer) => !group?.configuration.standbys?.includes(peer) || isPresent(peer))
+}
+
 /** Starts and stops this node's job controllers as the leadership of job log groups changes. */
 export interface ControllerHost {
   readonly leaderships: readonly Leadership[]

@@ -2,8 +2,7 @@ import { replicasOf, splitGroupId, type GroupState, type PeerId } from '../../..
 import { isJobId, parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
 import { viewOf, applyEvent, delegatesOf, leasedViewOf, type JobEvent, type JobView } from '../model/index.ts'
 import { elementEvents } from './element-log.ts'
-import { logGroupNameOf, LOG_GROUP_KIND, type LogHost } from './group.ts'
-import { withoutAbsentStandbys } from './replica-copies.ts'
+import { logGroupNameOf, LOG_GROUP_KIND, withoutAbsentStandbys, type LogHost } from './group.ts'
 import { ReplicatedJobLog } from './replicated-log.ts'
 
 /** Everything that this node has of a job log, including what a replica without a leader cannot apply. */
@@ -120,14 +119,6 @@ export class LocalReplicas {
     const retiring = this.#host.groups.recovery?.retiring
     const isAffected = splitGroupId(group.id).isRebuilt || delegates.some((peer) => retiring?.has(peer))
     return isAffected ? replicasOf(group.configuration) : undefined
-  }
-
-  /**
-   * Returns whether a peer may store an origin's input files here. Replicas may, and so may the origin while it creates
-   * the group.
-   */
-  mayGive(peer: PeerId, origin: PeerId): boolean {
-    return this.replicasOf(origin).includes(peer) || (peer === origin && this.groupOf(origin) !== undefined)
   }
 
   protected groupOf(origin: PeerId): GroupState | undefined {

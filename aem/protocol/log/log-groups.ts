@@ -1,6 +1,7 @@
 import {
   asRoostError,
   oddUpTo,
+  ReplicaPlacement,
   replicasOf,
   RoostError,
   type CallEnv,
@@ -10,18 +11,22 @@ import {
 import { submittedIdOf, type JobId } from '../base/index.ts'
 import { delegatesOf, isFinal, type JobEvent, type JobView } from '../model/index.ts'
 import type { JobStore } from '../ports/index.ts'
-import { LOG_GROUP_KIND, membersOf, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
-import { InputCopier, type InputReplicator } from './input-copier.ts'
+import {
+  LOG_GROUP_KIND,
+  membersOf,
+  withoutAbsentStandbys,
+  type LogHost,
+  type ControllerHost,
+  type LogGroupClient,
+} from './group.ts'
 import { InterimJobs } from './interim-jobs.ts'
 import { LeaderWatcher, type LogReplica } from './leader-watcher.ts'
 import type { LocalJobStore } from './local-store.ts'
 import { jobLogInspector } from './log-inspector.ts'
 import type { JobLogStatus } from './log-status.ts'
-import { MissedCopies } from './missed-copies.ts'
 import { moveLocalJobs, requireReplicable } from './move-local-jobs.ts'
 import { hasFullChain } from './orphaned-log.ts'
 import { OwnLogGroup } from './own-group.ts'
-import { copyToReplicas, withoutAbsentStandbys } from './replica-copies.ts'
 import { logReply, ReplicatedJobLog, type LogListeners } from './replicated-log.ts'
 import { stopJobsOfStaleLog } from './restored-jobs.ts'
 import { SubmissionRouter, type SubmissionRoute } from './submission-router.ts'
@@ -46,7 +51,8 @@ export interface LogGroupsDependencies {
   readonly localJobs: LocalJobStore
   /** The raw logs behind `localJobs`, from which jobs are removed once they are replicated. */
   readonly jobLogs: JobStore
-  readonly inputs: InputReplicator
+  /** Deletes the input files of a job that was removed from a replicated log. */
+  readonly removeInputs: (jobId: JobId) => Promise<void>
   /** Returns whether a job's first event agrees with the signed request in it. */
   readonly matchesStatement: NonNullable<LogListeners['isGenuine']>
   /** Archives a job that was removed from a replicated log. */
@@ -69,8 +75,7 @@ export class LogGroups extends LocalReplicas {
   readonly #own: string
   readonly #clients = new Map<string, LogGroupClient>()
   readonly #ownGroup: OwnLogGroup
-  readonly #inputCopier: InputCopier
-  readonly #missedCopies: MissedCopies
+  readonly #placement: ReplicaPlacement
   readonly #interim: InterimJobs
   readonly #router: SubmissionRouter
   readonly #use: LogUse
@@ -87,12 +92,7 @@ export class LogGroups extends LocalReplicas {
     const { host, copiesCount } = dependencies
     this.#own = this.nameOf(host.self)
     this.#use = new LogUse(host.runtime)
-    this.#inputCopier = new InputCopier(dependencies)
-    this.#missedCopies = new MissedCopies({
-      host,
-      groupOf: (origin) => this.groupOf(origin),
-      copy: (origin, peer, jobIds) => this.#inputCopier.copy(this.logs.get(this.nameOf(origin)), [peer], jobIds),
-    })
+    this.#placement = new ReplicaPlacement(host)
     this.#interim = new InterimJobs(dependencies.agent, dependencies.localJobs)
     this.#ownGroup = new OwnLogGroup({
       host,
@@ -103,13 +103,6 @@ export class LogGroups extends LocalReplicas {
       hasInterimJobs: () => dependencies.agent.interim !== undefined,
       hasUnfinishedJobs: () => (this.logs.get(this.#own)?.unfinished.size ?? 0) > 0,
       sleep: (delayMs) => this.#env!.sleep(delayMs),
-      copyInputs: (others) => this.#inputCopier.copy(this.logs.get(this.#own), others),
-      copyInputsLater: (standbys) =>
-        this.copyLater(host.self, standbys, [...(this.logs.get(this.#own)?.unfinished ?? [])]),
-      offerCheckpoints: (peer) => {
-        const copying = this.#inputCopier.copyCheckpoints(this.logs.get(this.#own), [peer])
-        copying.catch((thrown: unknown) => this.#logError(this.#own, thrown))
-      },
     })
     this.#router = new SubmissionRouter({
       host,
@@ -137,23 +130,9 @@ export class LogGroups extends LocalReplicas {
     return withoutAbsentStandbys(replicasOf(group.configuration), group, host).length
   }
 
-  /**
-   * Runs `copy`, which stores a job's data on a majority of the given replicas, so that no standby can block it. Returns
-   * the standbys that were left out.
-   */
-  copyToReplicas(origin: PeerId, copy: (replicas: readonly PeerId[]) => Promise<void>): Promise<readonly PeerId[]> {
-    const targets = {
-      host: this.#dependencies.host,
-      sleep: (delayMs: number) => this.#env!.sleep(delayMs),
-      group: () => this.groupOf(origin),
-      replicas: () => this.replicasOf(origin),
-    }
-    return copyToReplicas(targets, copy)
-  }
-
-  /** Has the files of accepted jobs copied to the standbys that were left out, once they have caught up. */
-  copyLater(origin: PeerId, standbys: readonly PeerId[], jobIds: readonly JobId[]): void {
-    this.#missedCopies.add(origin, standbys, jobIds)
+  /** Returns whether a node has been down for so long that it would lose its place in a log with unfinished jobs. */
+  isOverdue(node: PeerId): boolean {
+    return node !== this.#dependencies.host.self && this.#placement.isOverdue(node, { isUrgent: true })
   }
 
   /**
@@ -206,7 +185,7 @@ export class LogGroups extends LocalReplicas {
    * only for the origin that its group is named after.
    */
   #listenersOf(name: string): LogListeners {
-    const { host, inputs, archive, matchesStatement } = this.#dependencies
+    const { host, removeInputs, archive, matchesStatement } = this.#dependencies
     // This node's own log may have jobs from before its key was replaced.
     const isOrigin = (node: PeerId): boolean => name === this.#own || this.nameOf(node) === name
     return {
@@ -219,9 +198,9 @@ export class LogGroups extends LocalReplicas {
         const [first] = log
         if (first?.type !== 'submitted' || this.nameOf(first.controller) !== name) return
         archive(jobId, log).catch((error: unknown) => host.log.warn({ job: jobId, error }, 'failed to archive job'))
-        inputs
-          .remove(jobId)
-          .catch((error: unknown) => host.log.warn({ job: jobId, error }, 'failed to remove input files'))
+        removeInputs(jobId).catch((error: unknown) =>
+          host.log.warn({ job: jobId, error }, 'failed to remove input files'),
+        )
       },
     }
   }
@@ -236,8 +215,6 @@ export class LogGroups extends LocalReplicas {
       ownGroup: this.#ownGroup,
       logs: this.logs,
       interim: this.#interim,
-      inputCopier: this.#inputCopier,
-      missedCopies: this.#missedCopies,
       client: (name) => this.#client(name),
       releaseOwn: () => this.#watcher?.release(this.#own),
       createIfNeeded: () => this.#createIfNeeded(),

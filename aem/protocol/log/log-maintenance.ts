@@ -2,10 +2,8 @@ import { runTask, type CallEnv } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 import { isFinal, type JobView } from '../model/index.ts'
 import { LOG_GROUP_KIND, type LogHost, type ControllerHost, type LogGroupClient } from './group.ts'
-import type { InputCopier, InputReplicator } from './input-copier.ts'
 import type { InterimJobs } from './interim-jobs.ts'
 import type { LocalJobStore } from './local-store.ts'
-import type { MissedCopies } from './missed-copies.ts'
 import { OrphanedLog } from './orphaned-log.ts'
 import type { OwnLogGroup } from './own-group.ts'
 import type { ReplicatedJobLog } from './replicated-log.ts'
@@ -22,9 +20,6 @@ interface LogMaintenanceDependencies {
   readonly ownGroup: OwnLogGroup
   readonly logs: Map<string, ReplicatedJobLog>
   readonly interim: InterimJobs
-  readonly inputs: InputReplicator
-  readonly inputCopier: InputCopier
-  readonly missedCopies: MissedCopies
   readonly expired: (ended: readonly JobView[]) => readonly JobId[]
   readonly client: (name: string) => LogGroupClient
   /** Stops controlling this node's own log, so that it is claimed again. */
@@ -54,7 +49,6 @@ export class LogMaintenance {
     return runTask({ runtime, log, sleep: (delayMs) => env.sleep(delayMs) }, options, async () => {
       look++
       const isDue = look % (MAINTENANCE_MS / LEADER_CHECK_MS) === 0
-      this.#dependencies.missedCopies.startDue()
       this.#maintainOrphans(isDue)
       if (this.#ownGroup.isShared && !this.#dependencies.localJobs.isClosed) await this.#leaveLocalStore()
       await this.#takeOwnLog()
@@ -103,10 +97,8 @@ export class LogMaintenance {
 
   async #maintainOnce(): Promise<void> {
     this.#forgetRemovedLogs()
-    if (this.#ownGroup.isCreated) {
-      await this.#ownGroup.repair()
-      this.#dependencies.inputCopier.reset()
-    } else this.#dependencies.createIfNeeded()
+    if (this.#ownGroup.isCreated) await this.#ownGroup.repair()
+    else this.#dependencies.createIfNeeded()
     await this.#forgetOld()
   }
 

@@ -1,6 +1,5 @@
 import {
   changeReplicas,
-  joinersOf,
   oddUpTo,
   ReplicaPlacement,
   REPLICAS_COUNT,
@@ -22,27 +21,22 @@ import {
   type JobView,
 } from '../model/index.ts'
 import { LOG_GROUP_KIND, membersOf, type ControllerHost, type LogGroupClient, type LogHost } from './group.ts'
-import { InputCopier, type InputReplicator } from './input-copier.ts'
 import { rankByAge } from './own-group.ts'
-import { PendingCopies } from './pending-copies.ts'
 import type { LogHead, ReplicatedJobLog } from './replicated-log.ts'
 
 const CHANGE_MS = 10_000
 /** The most replicas besides an absent origin. A group also needs room for the origin and for a replacement. */
 const OTHERS_COUNT_MAX = REPLICAS_COUNT_MAX - 2
-/** How long a failing copy of the jobs' files delays the removal of a lost replica, which blocks further replacements. */
-const FAILING_COPY_MS_MAX = 10 * 60_000
 
 export interface OrphanedLogDependencies {
   readonly host: LogHost
   readonly agent: Pick<ControllerHost, 'views'>
-  readonly inputs: InputReplicator
 }
 
 /**
  * Maintains the group of another node's job log, for as long as this node leads it. While the origin is away or retired,
- * the leader replaces replicas in its stead: it extends the delegation to a new one, adds it, copies the jobs' files to
- * it, and only then removes the old one. An origin that is away stays a member, and takes over again when it returns.
+ * the leader replaces replicas in its stead: it extends the delegation to a new one, adds it, and only then removes
+ * the old one. An origin that is away stays a member, and takes over again when it returns.
  */
 export class OrphanedLog {
   readonly jobLog: ReplicatedJobLog
@@ -50,10 +44,6 @@ export class OrphanedLog {
   readonly #name: string
   readonly #client: LogGroupClient
   readonly #placement: ReplicaPlacement
-  /** Set while this node stands in for the origin. */
-  #copies: PendingCopies | undefined
-  /** Since when a removal has waited for a copy. */
-  #heldSinceMs: number | undefined
 
   constructor(dependencies: OrphanedLogDependencies, name: string, jobLog: ReplicatedJobLog, client: LogGroupClient) {
     this.jobLog = jobLog
@@ -69,16 +59,13 @@ export class OrphanedLog {
     // A rebuild may have left the origin out.
     if (this.#isSpare(origin)) return this.#change({ action: 'add', peers: [origin] })
     if (!this.#standsIn) {
-      this.#copies = undefined
       const change = await this.#planWithoutExtension()
       return change && this.#change(change)
     }
     if (!isDue && !this.#hasRetiringMember) return
     if (!this.#head.mandate.extensions && !this.#needsReplicas) return
-    const copies = (this.#copies ??= this.#startCopies())
-    await this.#changeOnce(copies)
-    await copies.copyDue()
-    await this.#changeOnce(copies)
+    await this.#changeOnce()
+    await this.#changeOnce()
   }
 
   get #head(): LogHead {
@@ -117,29 +104,12 @@ export class OrphanedLog {
     return this.jobLog.unfinished.size > 0 || this.#hasRetiringMember || this.#placement.isRetiring(origin)
   }
 
-  #startCopies(): PendingCopies {
-    const { host, inputs } = this.#dependencies
-    const copy = async (peer: PeerId): Promise<void> => {
-      const copier = new InputCopier({ host, inputs })
-      await copier.copy(this.jobLog, [peer])
-      await copier.copyCheckpoints(this.jobLog, [peer])
-    }
-    const copies = new PendingCopies(host, () => this.#group, copy)
-    // This node may have missed some files, and an earlier leader may not have finished its copies.
-    const { holders: named } = this.#head.mandate
-    copies.add(membersOf(this.#group).filter((peer) => peer === host.self || !named.includes(peer)))
-    return copies
-  }
-
   /** Makes one membership change, if one is needed. Every member is named in the delegation throughout. */
-  async #changeOnce(copies: PendingCopies): Promise<void> {
+  async #changeOnce(): Promise<void> {
     const group = this.#group
     const change = group && (await this.#placement.plan(group, this.#options()))
     const joining = change?.action === 'add' ? change.peers : []
     if (!(await this.#extendTo(joining)) || !change) return
-    if (change.action === 'remove' && this.#awaitsCopies(change.peers[0]!, copies)) return
-    this.#heldSinceMs = undefined
-    copies.add(joining)
     await this.#change(change)
     await this.#extendTo([])
   }
@@ -172,16 +142,6 @@ export class OrphanedLog {
     const { signature, extensions } = extendDelegation(delegation, self, replicas, runtime.crypto)!
     await this.#client.execute({ type: 'extend', epoch, signature, extensions: extensions! }, { timeoutMs: CHANGE_MS })
     return true
-  }
-
-  /** Returns whether a replica must stay, because another one still lacks the jobs' files. */
-  #awaitsCopies(leaving: PeerId, copies: PendingCopies): boolean {
-    const { nowMs } = this.#dependencies.host.runtime
-    const isJoiner = joinersOf(this.#group?.configuration).includes(leaving)
-    if (isJoiner || copies.peers.every((peer) => peer === leaving)) return false
-    if (this.#isUp(leaving) && !this.#placement.isRetiring(leaving)) return true
-    this.#heldSinceMs ??= nowMs
-    return nowMs - this.#heldSinceMs < FAILING_COPY_MS_MAX
   }
 
   /**

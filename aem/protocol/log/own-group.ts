@@ -17,8 +17,6 @@ import {
 } from '../../../overlay/index.ts'
 import { delegatesOf, namesExactly, REPLICAS_COUNT_MAX, signDelegation } from '../model/index.ts'
 import { LOG_GROUP_KIND, membersOf, type LogHost, type LogGroupClient } from './group.ts'
-import { PendingCopies } from './pending-copies.ts'
-import { copyToReplicas } from './replica-copies.ts'
 import type { LogHead } from './replicated-log.ts'
 
 /** How long the first members may take to join before others are tried. Jobs are stored locally in the meantime. */
@@ -44,12 +42,6 @@ export interface OwnLogGroupDependencies {
   readonly hasInterimJobs?: () => boolean
   readonly hasUnfinishedJobs?: () => boolean
   readonly sleep: (delayMs: number) => Promise<void>
-  /** Copies the jobs' input files to other members. Fails if they do not reach a majority. */
-  readonly copyInputs: (others: readonly PeerId[]) => Promise<void>
-  /** Has the jobs' input files copied to these standbys once they have caught up. */
-  readonly copyInputsLater: (standbys: readonly PeerId[]) => void
-  /** Starts copying the jobs' checkpoints to a new member. They can take hours, so nothing waits for them. */
-  readonly offerCheckpoints?: (peer: PeerId) => void
 }
 
 /** Creates this node's own job log group, and keeps it as close to the desired size as the grid allows. */
@@ -57,17 +49,11 @@ export class OwnLogGroup {
   readonly #dependencies: OwnLogGroupDependencies
   readonly #absences: Absences
   readonly #placement: ReplicaPlacement
-  readonly #copies: PendingCopies
 
   constructor(dependencies: OwnLogGroupDependencies) {
     this.#dependencies = dependencies
     this.#absences = new Absences(dependencies.host)
     this.#placement = new ReplicaPlacement(dependencies.host)
-    const copy = async (peer: PeerId): Promise<void> => {
-      await this.#copyInputs([peer])
-      dependencies.offerCheckpoints?.(peer)
-    }
-    this.#copies = new PendingCopies(dependencies.host, () => this.group, copy)
   }
 
   get group(): GroupState | undefined {
@@ -146,17 +132,13 @@ export class OwnLogGroup {
     await client().handOver(host.self, { timeoutMs: ASK_MS })
   }
 
-  /** Copies input files to all members, then delegates to them. */
+  /** Lets all members lead. */
   async share(): Promise<void> {
-    const members = this.members()
-    const leftOut = await this.#copyToMembers()
-    this.#dependencies.copyInputsLater(leftOut)
-    await this.#delegate(members)
+    await this.#delegate(this.members())
   }
 
-  /** Lets only this node lead, until `share` is called. Input files are copied first, to keep that time short. */
+  /** Lets only this node lead, until `share` is called. */
   async unshare(): Promise<void> {
-    await this.#copyToMembers()
     await this.#delegate([this.#dependencies.host.self])
   }
 
@@ -165,7 +147,6 @@ export class OwnLogGroup {
     if (!this.isShared && this.members().length > 1) return
     // A replacement takes two steps: add the new member, then remove the old one.
     if (await this.#changeOnce()) await this.#changeOnce()
-    await this.#copies.copyDue()
   }
 
   get #mayChange(): boolean {
@@ -183,9 +164,8 @@ export class OwnLogGroup {
     const replicas = [...this.members().filter((peer) => peer === host.self || !leaving.includes(peer)), ...joining]
     // This also repairs an interrupted change. Otherwise a member without a delegation could become the Raft leader.
     if (this.#isExtended || !namesExactly(head()!.mandate, replicas)) await this.#delegate(replicas)
-    const canOthersRunJobs = this.#mayChange && this.isShared && this.#copies.peers.length === 0
+    const canOthersRunJobs = this.#mayChange && this.isShared
     if (!change || (leaving.includes(host.self) && !canOthersRunJobs)) return false
-    this.#copies.add(joining)
     await this.#change(change)
     host.log.info({ ...change }, 'job log replicas changed')
     return true
@@ -205,19 +185,7 @@ export class OwnLogGroup {
     if (!this.group) await host.groups.create(LOG_GROUP_KIND, name, { members })
     else await this.#change({ action: 'add', peers: members })
     await this.#joined()
-    await this.#copyToMembers()
     await this.#delegate([host.self])
-  }
-
-  #copyToMembers(): Promise<readonly PeerId[]> {
-    const { host, sleep } = this.#dependencies
-    const targets = { host, sleep, group: () => this.group, replicas: () => this.members() }
-    return copyToReplicas(targets, (replicas) => this.#copyInputs(replicas))
-  }
-
-  #copyInputs(members: readonly PeerId[]): Promise<void> {
-    const { host, copyInputs } = this.#dependencies
-    return copyInputs(members.filter((peer) => peer !== host.self))
   }
 
   #change(change: ReplicaChange): Promise<void> {
@@ -245,12 +213,9 @@ export class OwnLogGroup {
 
   async #delegate(replicas: readonly PeerId[]): Promise<void> {
     const { host, client, head } = this.#dependencies
-    const before = head()?.mandate
-    const replaces = before?.extensions?.at(-1)?.signature
+    const replaces = head()?.mandate.extensions?.at(-1)?.signature
     const delegation = signDelegation(host.self, replicas, host.runtime.crypto)
     await client().execute({ type: 'found', mandate: delegation, ...(replaces && { replaces }) }, { timeoutMs: ASK_MS })
-    // The leader that added them may not have finished its copies.
-    if (replaces) this.#copies.add(delegatesOf(before).filter((peer) => !before.holders.includes(peer)))
   }
 
   /** Returns the voters and learners. */

@@ -51,6 +51,8 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
       const submitted = view.update?.submitted ?? view.description
       return { ...next, description: amend(submitted, event), update: { ...event, submitted } }
     }
+    case 'kept':
+      return { ...next, keepers: event.keepers }
     case 'eligible':
       return { ...next, isEligible: true, waitingSinceMs: event.atMs }
     case 'held':
@@ -230,6 +232,7 @@ function firstView(event: JobEvent & { type: 'submitted' }): JobView {
     controller: event.controller,
     description,
     inputs,
+    ...(event.keepers && { keepers: event.keepers }),
     ...(loans.length > 0 && { hasGrants: true }),
     ...(commit && { commit }),
     ...(hasFormerDefaults && { hasFormerDefaults }),

@@ -48,6 +48,8 @@ export function eventText(event: JobEvent, format: EventFormat): string {
       return updateText(event)
     case 'leased':
       return leaseText(event)
+    case 'kept':
+      return keptText(event)
     case 'eligible':
       return 'its start conditions are met'
     case 'taken-over':
@@ -114,4 +116,8 @@ function exitText(exit: Extract<JobEvent, { type: 'unit-exited' }>['exit']): str
 
 export function leaseText({ leaseMs }: { readonly leaseMs: number }): string {
   return `the job may now run for up to ${Math.ceil(leaseMs / 60_000)} min without contact, before it is frozen or moved`
+}
+
+export function keptText({ keepers }: JobEvent & { readonly type: 'kept' }): string {
+  return `its inputs are stored on ${keepers.length === 1 ? 'one machine' : `${keepers.length} machines`}`
 }

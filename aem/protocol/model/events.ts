@@ -24,6 +24,7 @@ import {
 } from '../base/index.ts'
 import { spanShape, changesShape, type Span, type JobChanges } from '../jobspec/index.ts'
 import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, snapshots, type AfterCheckpoint } from './checkpoints.ts'
+import { keeperList } from './keepers.ts'
 import { rangeEventFields, isRangeEvent, type RangeEventPayload } from './ranges.ts'
 import { serviceSnapshot, type ServiceSnapshot } from './service-snapshot.ts'
 
@@ -63,7 +64,11 @@ export type JobEventPayload =
       readonly controller: PeerId
       readonly body: Plain
       readonly statement?: NonNullable<Plain>
+      /** The nodes that have the job's folder, input files and secrets. */
+      readonly keepers?: readonly PeerId[]
     }
+  /** These nodes now have the job's folder, input files and secrets. Clients get a `delayed` event instead. */
+  | { readonly type: 'kept'; readonly keepers: readonly PeerId[] }
   /** The job is waiting for nodes. This ends the current attempt, if any. `warning` says that its work is lost. */
   | { readonly type: 'queued'; readonly reason: string; readonly warning?: string }
   /** Nodes were chosen and are asked to confirm. `nodes` is ordered by unit index. */
@@ -304,7 +309,9 @@ const jobEvent = shape.union({
     controller: shape.peerId,
     body: statement,
     statement: shape.optional(statement),
+    keepers: shape.optional(keeperList),
   }),
+  kept: shape.record({ ...base, keepers: keeperList }),
   queued: shape.record({ ...base, reason, warning }),
   matched: shape.record({ ...base, attempt: attemptNumber, nodes: shape.list(shape.peerId, NODES_MAX) }),
   placed: shape.record({

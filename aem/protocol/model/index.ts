@@ -167,3 +167,4 @@ export {
 } from './copy-permit.ts'
 export { provesClaim } from './verify-permit.ts'
 export type { Lineage } from './lineage.ts'
+export { keeperList, KEEPERS_COUNT_MAX, needsFolder, needsKeepers } from './keepers.ts'

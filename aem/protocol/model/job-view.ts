@@ -32,6 +32,8 @@ export interface JobView extends Resizing {
   /** The latest update, and the description as it was submitted. */
   readonly update?: JobUpdate & { readonly number: number; readonly submitted: JobDescription }
   readonly inputs: readonly InputFile[]
+  /** The nodes that have the folder, input files and secrets. For an element, see its array. */
+  readonly keepers?: readonly PeerId[]
   /** Set if the submission has volume grants, which the description need not name. */
   readonly hasGrants?: true
   /** The Git commit of the job's folder, with `-dirty` if tracked files differed. */

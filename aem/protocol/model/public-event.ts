@@ -2,12 +2,12 @@ import type { LeaseTerms } from '../base/index.ts'
 import type { ElementEvent, JobEvent, JobEventPayload } from './events.ts'
 import { describeExit } from './exit-text.ts'
 import { unpackResults, isRangeEvent, type LeasedRange } from './ranges.ts'
-import { leaseText, updateText } from './event-text.ts'
+import { keptText, leaseText, updateText } from './event-text.ts'
 
 /**
  * Returns a JSON-safe event that any member may see. It omits the signed request and empties the body, which holds the
  * description. Elements that ran in a range get the same events as any others.
- * An update appears as an event that the owner has sent, and an extended lease as a note.
+ * An update appears as an event that the owner has sent, and an extended lease or a change of keepers as a note.
  */
 export function publicEvent(event: JobEvent): JobEvent {
   if (event.type === 'activated')
@@ -25,6 +25,7 @@ export function publicEvent(event: JobEvent): JobEvent {
     }
   if (event.type === 'leased')
     return { type: 'delayed', reason: leaseText(event), number: event.number, atMs: event.atMs }
+  if (event.type === 'kept') return { type: 'delayed', reason: keptText(event), number: event.number, atMs: event.atMs }
   if (event.type === 'elements')
     return { ...event, events: event.events.map((one) => ({ ...one, event: publicEvent(one.event) })) }
   if (event.type !== 'submitted' && event.type !== 'moved') return event

@@ -12,6 +12,7 @@ import {
   wallMs,
 } from '../base/index.ts'
 import { COPIES_MAX } from '../jobspec/index.ts'
+import { keeperList } from './keepers.ts'
 
 const copy = shape.record({
   index: unitIndex,
@@ -33,6 +34,7 @@ export const serviceSnapshot = shape.record({
   attempt: attemptNumber,
   size: shape.integer(1, COPIES_MAX),
   units: shape.list(copy, COPIES_MAX),
+  keepers: shape.optional(keeperList),
   activeUnit: shape.optional(unitIndex),
   startedAtMs: shape.optional(wallMs),
   peerListNumber: shape.optional(eventNumber),

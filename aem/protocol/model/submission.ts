@@ -237,6 +237,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     ...(description.workdir !== undefined && { workdir: description.workdir }),
     controller,
     ...(replicas && { holders: replicas }),
+    ...(assignment.keepers && { keepers: assignment.keepers }),
     ...(assignment.isInterim && { isInterim: true }),
     owner,
     ...(description.children && { submitsJobs: true }),

@@ -16,6 +16,7 @@ import {
 } from '../base/index.ts'
 import { savedState, earlierFiles, type SavedState, type EarlierFiles } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
+import { keeperList } from './keepers.ts'
 import { unitHosts, unitOrder, type UnitOrder } from './unit-order.ts'
 import { changedLimit, withTimeLimit } from '../jobspec/index.ts'
 
@@ -65,6 +66,8 @@ export interface Assignment {
   readonly controller: PeerId
   /** The job log replicas, which may become the controller. */
   readonly holders?: readonly PeerId[]
+  /** The nodes that have the job's folder, input files and secrets. */
+  readonly keepers?: readonly PeerId[]
   /** Set if the origin accepted the job while its log had no quorum, and controls it whichever node leads that log. */
   readonly isInterim?: boolean
   /** The signed submission. */
@@ -98,6 +101,7 @@ export const assignmentFields = {
   hosts: shape.optional(unitHosts),
   controller: shape.peerId,
   holders: shape.optional(shape.list(shape.peerId, REPLICAS_COUNT_MAX)),
+  keepers: shape.optional(keeperList),
   isInterim: shape.optional(shape.boolean),
   statement,
   modified: shape.optional(statement),

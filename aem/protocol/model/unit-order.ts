@@ -74,6 +74,7 @@ import {
 } from '../jobspec/index.ts'
 import { savedState, earlierFiles, type SavedState, type EarlierFiles } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
+import { keeperList } from './keepers.ts'
 import { unitGpus, type UnitGpu } from './unit-gpu.ts'
 
 /**
@@ -159,6 +160,8 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly controller: PeerId
   /** The job log replicas, which may become the controller. */
   readonly holders?: readonly PeerId[]
+  /** The nodes that have the job's folder, input files and secrets. */
+  readonly keepers?: readonly PeerId[]
   /** Set if the origin accepted the job while its log had no quorum, and controls it whichever node leads that log. */
   readonly isInterim?: boolean
   /** The user's key id. */
@@ -317,6 +320,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   overlay: shape.optional(overlayShape),
   controller: shape.peerId,
   holders: shape.optional(shape.list(shape.peerId, REPLICAS_COUNT_MAX)),
+  keepers: shape.optional(keeperList),
   isInterim: shape.optional(shape.boolean),
   owner: shape.peerId,
   submitsJobs: shape.optional(shape.boolean),

@@ -1,5 +1,5 @@
 import { BoundedMap, type PeerId } from '../../../overlay/index.ts'
-import type { JobDescription, Snapshot } from '../jobspec/index.ts'
+import type { JobDescription } from '../jobspec/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import type { InputBytes, ControllerPorts } from '../ports/index.ts'
 
@@ -11,11 +11,7 @@ const FOLDERS_COUNT_MAX = 100
 const NODES_COUNT_MAX = 64
 
 export function hasLargeFolder({ stage: { snapshot } }: JobDescription): boolean {
-  return snapshot !== undefined && isLargeFolder(snapshot)
-}
-
-export function isLargeFolder({ bytes, files }: Pick<Snapshot, 'bytes' | 'files'>): boolean {
-  return bytes >= LARGE_BYTES_MIN || files >= LARGE_FILES_MIN
+  return snapshot !== undefined && (snapshot.bytes >= LARGE_BYTES_MIN || snapshot.files >= LARGE_FILES_MIN)
 }
 
 /** Remembers where earlier jobs from the same directory ran. Those nodes probably still have most of its files. */

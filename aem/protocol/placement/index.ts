@@ -1,4 +1,4 @@
-export { hasLargeFolder, isLargeFolder } from './folder-locality.ts'
+export { hasLargeFolder } from './folder-locality.ts'
 export { NodeBlocklist, type Avoided } from './node-blocklist.ts'
 export { firstSearchOf } from './node-finder.ts'
 export { PREEMPTS_ATTRIBUTE, whereOf, asksForLive, asksSensors } from './node-query.ts'

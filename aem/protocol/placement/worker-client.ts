@@ -166,6 +166,7 @@ export class WorkerClient {
     const replicas = (job.view.checkpoints && this.#leadership.replicas) ?? []
     const saved = savedStateOf(job.view, unit.index, replicas)
     const earlierFiles = earlierFilesOf(job.view, unit.index, node, replicas)
+    const { keepers } = (job.array ?? job).view
     const request: JobRequest = {
       type: 'confirm',
       jobId: job.id,
@@ -176,6 +177,7 @@ export class WorkerClient {
       }),
       controller: this.#leadership.origin,
       ...(this.#leadership.delegation && { holders: delegatesOf(this.#leadership.delegation) }),
+      ...(keepers && { keepers }),
       ...(this.#leadership.isInterim && { isInterim: true }),
       statement: job.statement,
       ...(modified !== undefined && { modified }),

@@ -22,6 +22,7 @@ import type {
   ReservationView,
   UnitOrder,
 } from '../model/index.ts'
+import type { KeepersPort } from './keepers.ts'
 import type { Launcher, Publisher, Saver, Suspender } from './launcher.ts'
 import type { ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
 import type { LendingPort } from './lending.ts'
@@ -120,6 +121,8 @@ export interface ControllerPorts extends CommonPorts {
   readonly keeps: (jobId: JobId) => Promise<boolean>
   /** Returns the replicas of an origin's job log, if this node is one of them. */
   readonly replicasOf: (origin: PeerId) => readonly PeerId[]
+  /** Copies jobs' inputs between nodes. If undefined, they stay where they were submitted. */
+  readonly keepers: KeepersPort | undefined
   /** Returns the nodes that were sent a job's folder ahead of its submission. */
   readonly folderWorkersOf: (job: JobView) => readonly PeerId[]
   /** Returns the round trip to another node, if it is known. */

@@ -10,7 +10,8 @@ import type {
   JobView,
   JobDescription,
 } from '../../protocol/index.ts'
-import type { InputReplication } from '../staging/index.ts'
+import type { InputKeeper } from '../keepers/index.ts'
+import type { InputReader } from '../staging/index.ts'
 import type { InputFiles } from '../../data/store/index.ts'
 import type { DiskArchive } from '../../store/index.ts'
 import type { LogNotifier, ReadAccess, Reading } from '../http/index.ts'
@@ -23,7 +24,8 @@ export interface ApiDependencies {
   readonly agent: JobAgent
   readonly launcher: BackEnd
   readonly inputs: InputFiles
-  readonly inputReplication: InputReplication
+  readonly inputKeeper: InputKeeper
+  readonly inputReader: InputReader
   readonly controllers: ControllerClient
   readonly logGroups: LogGroups
   readonly archive: DiskArchive

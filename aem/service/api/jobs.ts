@@ -6,7 +6,6 @@ import {
   JOB_STATES,
   ownUnits,
   submittedIdOf,
-  withoutSecrets,
   type JobAction,
   type JobEvent,
   type JobId,
@@ -15,7 +14,6 @@ import {
   type ControllerPorts,
 } from '../../protocol/index.ts'
 import {
-  bodyOf,
   boundedJson,
   decodeStatement,
   failureAccess,
@@ -54,8 +52,7 @@ type Dependencies = Pick<
   | 'agent'
   | 'launcher'
   | 'check'
-  | 'inputs'
-  | 'inputReplication'
+  | 'inputReader'
   | 'controllers'
   | 'logGroups'
   | 'archive'
@@ -268,29 +265,9 @@ export class JobApi {
 
   /** Streams an input file to the job's owner. Secrets cannot be read back. */
   async ownInput(prefix: string, name: string, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
-    const { agent, inputReplication, readers, remoteJobs } = this.#dependencies
-    const { id, controller } = await this.#resolver.resolve(prefix, call)
-    if (controller !== undefined)
-      return bodyOf(await remoteJobs.ask(id, `/jobs/${id}/inputs/${encodeURIComponent(name)}`, forwardedInit(call)))
-    const view = await agent.find(id)
-    readers.require(view, call)
-    const input = withoutSecrets(view.inputs).find((file) => file.name === name)
-    if (input) return inputReplication.read(view, input)
-    throw new RoostError('RECORD_NOT_FOUND', `the job has no input file ${JSON.stringify(name)}`)
-  }
-
-  /** Streams an input file. Inputs are private, so only the job's workers and log replicas may fetch them. */
-  async input(id: JobId, name: string, { caller }: ApiRequest): Promise<ReadableStream<Uint8Array>> {
-    const { agent, inputs, logGroups } = this.#dependencies
-    const view = agent.placedView(id) ?? logGroups.view(id)
-    if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not control job ${id}`)
-    const allowed = [...view.units.map(({ node }) => node), ...logGroups.replicasOf(view.controller)]
-    const isOurs = caller.via === 'peer' && allowed.includes(caller.peer)
-    if (!isOurs) throw new RoostError('DENIED', 'only the nodes that run a job may fetch its input files')
-    const input = view.inputs.find((file) => file.name === name)
-    if (input === undefined)
-      throw new RoostError('RECORD_NOT_FOUND', `the job has no input file ${JSON.stringify(name)}`)
-    return inputs.read(submittedIdOf(id), input)
+    const { inputReader, remoteJobs } = this.#dependencies
+    const { id } = await this.#resolver.resolve(prefix, call)
+    return inputReader.readForOwner(await remoteJobs.look(submittedIdOf(id)), name, call)
   }
 }
 

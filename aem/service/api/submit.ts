@@ -4,17 +4,18 @@ import { asRoostError, BoundedSet, RoostError, type Audit, type PeerId } from '.
 import {
   attributeWarnings,
   jobIdOf,
+  keeperList,
   SUBMIT_ACTION,
   VerifiedSubmission,
   volumesOf,
   type JobView,
   type JobDescription,
 } from '../../protocol/index.ts'
-import { boundedJson, formOf, JOB_BYTES_MAX, readForm, type Submitted, type SubmittedForm } from '../http/index.ts'
+import { boundedJson, encodeStatement, JOB_BYTES_MAX, readForm, type Submitted } from '../http/index.ts'
 import { indicatesLeaderChange, LEADER_RETRY_MS, LEADER_WAIT_MS_MAX } from '../peers/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { expiryWarning } from './expiry.ts'
-import { copyInputs, submitJob, type SubmitDependencies } from './submission.ts'
+import { submitJob, type SubmitDependencies } from './submission.ts'
 
 /** Timeout for a forwarded submission. The leader has to write the job to several disks. */
 const LEADER_REQUEST_MS = 15_000
@@ -63,7 +64,8 @@ export class SubmitApi {
       const origin = verified.submission.controller
       if (caller.peer !== undefined && logGroups.replicasOf(caller.peer).includes(self))
         this.#requireLeader(caller.peer)
-      const view = await submitJob(form, verified, this.#dependencies).catch((thrown: unknown) => {
+      const keepers = caller.peer === origin ? keepersIn(request) : undefined
+      const view = await submitJob(form, verified, this.#dependencies, { keepers }).catch((thrown: unknown) => {
         // Control can leave this node while it stores the inputs.
         if (caller.peer === origin && asRoostError(thrown).code === 'DENIED') this.#requireLeader(origin)
         throw thrown
@@ -74,6 +76,7 @@ export class SubmitApi {
     const jobId = jobIdOf(form.statement, crypto)
     if (!logGroups.view(jobId)) await this.#requireMerged(verified.submission.description)
     const late = AbortSignal.timeout(LEADER_WAIT_MS_MAX)
+    let keepers: readonly PeerId[] | undefined
     for (;;) {
       const wasOffered = this.#offered.has(jobId)
       try {
@@ -88,8 +91,8 @@ export class SubmitApi {
         if (leader === self) return submitted(await submitJob(form, verified, this.#dependencies))
         // The latest policy may not have reached the leader yet.
         this.#dependencies.policyOf({ owner: verified.owner, description: verified.submission.description }).require()
-        const response = await this.#forward(leader, form, description, signal)
-        return submitted((await boundedJson(response, JOB_BYTES_MAX)) as Submitted)
+        keepers ??= logGroups.view(jobId)?.keepers ?? (await this.#dependencies.inputKeeper.keep(form, verified))
+        return submitted(await this.#forward(leader, verified, keepers, signal))
       } catch (thrown) {
         if (asRoostError(thrown).certain && !wasOffered) this.#offered.delete(jobId)
         // Retrying is safe because submission is idempotent.
@@ -99,20 +102,20 @@ export class SubmitApi {
     }
   }
 
-  /** Sends a submission to the leader, and its folder if the leader took over after that was replicated. */
-  async #forward(leader: PeerId, form: SubmittedForm, job: JobDescription, signal: AbortSignal): Promise<Response> {
-    const { controllers, folders } = this.#dependencies
-    const ask = (): Promise<Response> => {
-      const inTime = AbortSignal.any([signal, AbortSignal.timeout(LEADER_REQUEST_MS)])
-      return controllers.ask(leader, '/jobs', { method: 'POST', body: formOf(form), signal: inTime })
-    }
-    try {
-      return await ask()
-    } catch (thrown) {
-      if (asRoostError(thrown).code !== 'RECORD_NOT_FOUND' || !job.stage.snapshot) throw thrown
-      await folders.keep(form.statement, [leader])
-      return ask()
-    }
+  /** Sends a submission to the leader without its inputs, which the leader may not be allowed to read. */
+  async #forward(
+    leader: PeerId,
+    { statement }: VerifiedSubmission,
+    keepers: readonly PeerId[],
+    signal: AbortSignal,
+  ): Promise<Submitted> {
+    const response = await this.#dependencies.controllers.ask(leader, `/jobs?keepers=${keepers.join()}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/cbor' },
+      body: encodeStatement(statement),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(LEADER_REQUEST_MS)]),
+    })
+    return (await boundedJson(response, JOB_BYTES_MAX)) as Submitted
   }
 
   /** Returns a line for each thing that a job needs and the grid lacks. */
@@ -163,14 +166,10 @@ export class SubmitApi {
     if (!this.#dependencies.agent.leaderships.some((leadership) => leadership.origin === origin))
       throw new RoostError('CONTROLLER_SUPERSEDED', `this node no longer controls the jobs submitted at ${origin}`)
   }
+}
 
-  /** Stores a copy of a job's input files, if this node replicates the job log of the submit node. */
-  async copy(request: Request, { caller }: ApiRequest): Promise<void> {
-    const { logGroups } = this.#dependencies
-    const { statement, files } = await readForm(request)
-    await copyInputs({ statement, files }, this.#dependencies, (origin) => {
-      if (caller.peer !== undefined && logGroups.mayGive(caller.peer, origin)) return
-      throw new RoostError('DENIED', `this node is not a replica for the jobs submitted at ${origin}`)
-    })
-  }
+/** Reads the nodes on which a submit node has stored the inputs of a job that it forwards. */
+function keepersIn({ url }: Request): readonly PeerId[] | undefined {
+  const text = new URL(url).searchParams.get('keepers')
+  return text ? keeperList(text.split(','), 'keepers') : undefined
 }

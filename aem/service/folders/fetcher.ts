@@ -22,6 +22,8 @@ const BLOCKS_COUNT_MAX = 32
 interface TransferOptions {
   /** Default: the whole snapshot. */
   readonly part?: SnapshotPart | undefined
+  /** Whether the sources may let other nodes read the snapshot from this one. Default: true. */
+  readonly mayRelay?: boolean
   readonly signal: AbortSignal
   readonly onProgress: (progress: TransferProgress) => void
 }
@@ -32,8 +34,6 @@ interface FetchOptions extends TransferOptions {
   readonly sources: readonly PeerId[]
   /** Whether the snapshot holds files that the job wrote, and not its folder. */
   readonly isSaved?: boolean
-  /** Whether the sources may let other nodes read the snapshot from this one. Default: true. */
-  readonly mayRelay?: boolean
   /** Returns the error with which to end the fetch at once, given the sources that are down after the others failed. */
   readonly errorWithout?: (silent: readonly PeerId[]) => RoostError | undefined
 }
@@ -90,7 +90,7 @@ export class FolderFetcher {
 
   /** Completes a snapshot from the chain in which its sender has placed this node. */
   accept(name: SnapshotName, sender: PeerId, place: ChainPlace, options: TransferOptions): Promise<void> {
-    this.#relay.share(place.ticket, this.shared(name))
+    if (options.mayRelay ?? true) this.#relay.share(place.ticket, this.shared(name))
     return this.#complete(name, options, (download) => download.fromChain(sender, place))
   }
 

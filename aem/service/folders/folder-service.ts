@@ -2,37 +2,38 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { startTask, type Repeating } from '../../../lib/common/index.ts'
 import type { Caller } from '../../../overlay/contract/index.ts'
-import { BoundedSet, free, RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
+import { BoundedMap, BoundedSet, free, RoostError, type PeerId } from '../../../overlay/index.ts'
 import type { FolderAccess, SharedFileSystems } from '../../execution/index.ts'
 import { UNCUT_BYTES_MAX, type Missing, type TransferProgress } from '../../data/folders/index.ts'
 import {
-  isFinal,
   malformedJob,
   type VerifiedSubmission,
   type CheckStatement,
   type JobId,
   type JobView,
   type LogGroups,
+  type PrivateJob,
   type Snapshot,
   submittedIdOf,
 } from '../../protocol/index.ts'
 import { folderNotStored, FolderStore, snapshotKey } from '../../data/store/index.ts'
 import { decodeStatement } from '../http/index.ts'
 import {
-  AbsentHolders,
-  indicatesLeaderChange,
-  LEADER_RETRY_MS,
-  LEADER_WAIT_MS_MAX,
-  type ControllerClient,
-} from '../peers/index.ts'
+  updateIn,
+  type InputSweep,
+  type KeeperChoice,
+  type KeptJobs,
+  type Shipment,
+  type SignedJob,
+} from '../keepers/index.ts'
+import { AbsentHolders, type ControllerClient } from '../peers/index.ts'
 import { readChunkMessage, type ChunkMessage } from './chunk-message.ts'
 import { FolderFetcher } from './fetcher.ts'
-import { plannedJobOf, verifyPermit, type Permit } from './permit.ts'
+import { jobOf, permitOf, verifyPermit, type Permit } from './permit.ts'
 import { openInputChunks, type InputChunks } from './input-chunks.ts'
 import { FolderPrefetch, type PrefetchDependencies } from './prefetch.ts'
 import { SnapshotRelay, type WantedChunks } from './relay.ts'
-import { ReplicaChoice } from './replica-choice.ts'
-import { FolderReplication } from './replication.ts'
+import { FolderReplication, type Role } from './replication.ts'
 import { ResultChunks } from './result-chunks.ts'
 
 /** Garbage is collected this long after a use, and otherwise once per `IDLE_COLLECTION_MS`. */
@@ -49,19 +50,19 @@ interface Dependencies extends PrefetchDependencies {
   readonly bytesMax: number
   readonly shared: SharedFileSystems
   readonly controllers: Pick<ControllerClient, 'ask'>
+  /** Accepts requests that have outlived their certificates. */
   readonly check: CheckStatement
   /** Returns a job that this node controls or replicates. */
   readonly view: (jobId: JobId) => JobView | undefined
   /** Verifies the submission of such a job. */
   readonly submissionOf: (jobId: JobId) => Promise<VerifiedSubmission>
-  readonly controllerOf: (origin: PeerId) => PeerId
-  readonly logGroups: () => Pick<
-    LogGroups,
-    'requireAccepting' | 'mayGive' | 'routeSubmission' | 'copyToReplicas' | 'replicasOf'
-  >
+  readonly choice: KeeperChoice
+  readonly keptJobs: Pick<KeptJobs, 'requireWorker' | 'fromKeepers'>
+  readonly sweep: Pick<InputSweep, 'note' | 'isNeeded'>
+  readonly logGroups: () => Pick<LogGroups, 'requireAccepting' | 'routeSubmission' | 'replicasOf'>
 }
 
-/** Receives the snapshots of folders, replicates them with the job log, and serves them to the nodes that run units. */
+/** Receives the snapshots of folders, copies them to their jobs' keepers, and serves them to the nodes that run units. */
 export class FolderService implements FolderAccess {
   readonly shared: SharedFileSystems
   readonly bytesMax: number
@@ -72,7 +73,8 @@ export class FolderService implements FolderAccess {
   readonly #results: ResultChunks
   readonly #fetcher: FolderFetcher
   readonly #replication: FolderReplication
-  readonly #choice: ReplicaChoice
+  /** The nodes that took each recent upload, which its submission prefers. */
+  readonly #keepers = new BoundedMap<string, readonly PeerId[]>(UPLOADS_COUNT_MAX)
   /** The replications that clients are polling. */
   readonly #polled = new Map<string, Promise<void>>()
   /** The large uploads whose chain starts with their first content, by which time the user has accepted their size. */
@@ -83,17 +85,16 @@ export class FolderService implements FolderAccess {
   #usedAtMs = 0
 
   constructor(dependencies: Dependencies) {
-    const { host, controllers, view, bytesMax, shared } = (this.#dependencies = dependencies)
+    const { host, controllers, sweep, bytesMax, shared } = (this.#dependencies = dependencies)
     this.bytesMax = bytesMax
     this.shared = shared
     this.store = new FolderStore(join(host.dataDir, 'folders'), {
       bytesMax,
-      isUnfinished: (jobId) => !isFinal(view(jobId)?.state ?? 'done'),
+      isUnfinished: (jobId) => sweep.isNeeded(jobId),
       wallMs: () => host.runtime.wallMs,
     })
     const relay = (this.relay = new SnapshotRelay(host))
     this.prefetch = new FolderPrefetch(dependencies)
-    this.#choice = new ReplicaChoice(host)
     this.#results = new ResultChunks(this.store, host.log)
     this.#fetcher = new FolderFetcher(this.store, controllers, relay, this.#results)
     this.#replication = new FolderReplication({
@@ -116,10 +117,10 @@ export class FolderService implements FolderAccess {
   async missing(request: Request, caller: Caller): Promise<Missing> {
     const { permit, chunks } = await this.#authorize(request, caller)
     await this.store.write(permit, chunks)
-    if (permit.jobId !== undefined) this.store.touch(permit, permit.jobId)
+    this.#pin(permit)
     const missing = await this.#results.missing(permit)
     this.#fetcher.setArriving(permit, missing.chunks.length > 0)
-    const isUpload = permit.jobId === undefined && permit.origin === this.#dependencies.host.self
+    const isUpload = permit.job !== undefined && permit.origin === this.#dependencies.host.self
     if (isUpload && missing.bytes > UNCUT_BYTES_MAX) this.#announced.add(snapshotKey(permit))
     return missing
   }
@@ -134,57 +135,55 @@ export class FolderService implements FolderAccess {
     chunks.forEach(free)
   }
 
-  /** Passes an upload on while it arrives: to the replicas first, because the submission waits for them. */
+  /** Passes an upload on while it arrives: to the keepers first, because the submission waits for them. */
   async #startChain(permit: Permit): Promise<void> {
-    const { host, logGroups } = this.#dependencies
-    const offer = (nodes: readonly PeerId[]): void => {
-      for (const node of nodes)
-        if (node !== host.self && host.nodes.get(node)?.state === 'alive') void this.#replication.offer(permit, node)
-    }
-    const replicas = logGroups().replicasOf(host.self)
-    const workers = permit.job === undefined ? [] : await this.prefetch.chooseWorkers(plannedJobOf(permit), replicas)
-    const others = replicas.filter((node) => node !== host.self)
-    offer(this.#choice.choose(permit, await this.store.manifest(permit), others, workers))
-    offer(workers)
+    const { host, choice, logGroups } = this.#dependencies
+    const job = jobOf(permit)
+    if (!job) return
+    const workers = await this.prefetch.chooseWorkers(job, logGroups().replicasOf(host.self))
+    const { targets, count } = await choice.targetsFor(job, this.#shipmentOf(permit, job).preferred)
+    const keepers = targets.slice(0, count)
+    for (const node of keepers) void this.#replication.offer(permit, node)
+    for (const node of workers)
+      if (node !== host.self && !keepers.includes(node) && host.nodes.get(node)?.state === 'alive')
+        void this.#replication.offer(permit, node, 'worker')
   }
 
-  /** Copies a stored snapshot to a majority of this node and `replicas`. */
-  async #copy(permit: Permit, replicas: readonly PeerId[]): Promise<void> {
-    const others = replicas.filter((node) => node !== this.#dependencies.host.self)
-    const workers = permit.job === undefined ? [] : this.prefetch.workersOf(plannedJobOf(permit))
-    const chosen = this.#choice.choose(permit, await this.store.manifest(permit), others, workers)
-    await this.#replication.copy(permit, others, chosen)
+  #shipmentOf(permit: Permit, job: PrivateJob): Shipment {
+    return {
+      preferred: this.#keepers.get(snapshotKey(permit)) ?? this.prefetch.workersOf(job),
+      sendTo: (node) => this.#replication.push(permit, node),
+      progressAt: (node) => this.#replication.sentBytesOf(permit, node),
+    }
   }
 
   /**
-   * Joins the chain of a snapshot as a replica or a likely worker. Returns the progress as lines of JSON, of which the
+   * Joins the chain of a snapshot as a keeper or a likely worker. Returns the progress as lines of JSON, of which the
    * last has `isComplete` if the snapshot is durable here.
    */
-  async accept(request: Request, { peer }: Caller): Promise<ReadableStream<Uint8Array>> {
-    const { host, logGroups } = this.#dependencies
+  async accept(request: Request, { peer }: Caller, role: Role = 'keeper'): Promise<ReadableStream<Uint8Array>> {
+    const { host, choice } = this.#dependencies
     const { permit, chunks, chain } = await this.#read(request)
     if (peer === undefined || chain === undefined)
       throw new RoostError('MESSAGE_MALFORMED', 'an offer must come from a node and have the field `chain`')
-    let bytesMax = Infinity
-    if (!logGroups().mayGive(peer, permit.origin)) {
-      if (peer !== permit.origin || permit.job === undefined) throw notAReplica(permit)
-      const job = plannedJobOf(permit)
-      await this.prefetch.authorize(job)
-      bytesMax = job.description.stage.snapshot?.bytes ?? 0
-    }
+    const job = await this.#requireWelcome(permit, peer)
+    if (role === 'worker') await this.prefetch.authorize(job)
+    // A node that must not read the folder may hand it over, but its ticket must not open this node's copy.
+    const mayRelay = await choice.isPermitted(job, peer)
+    const bytesMax = job.description.stage.snapshot?.bytes ?? 0
     this.#usedAtMs = performance.now()
-    if (permit.jobId !== undefined) this.store.touch(permit, permit.jobId)
+    this.#pin(permit)
     await this.store.write(permit, chunks)
     const onProgress = ({ totalBytes }: TransferProgress): void => {
       if (totalBytes > bytesMax) throw new RoostError('MESSAGE_TOO_LARGE', 'the folder is larger than announced')
     }
-    const fetching = this.#fetcher.accept(permit, peer, chain, { signal: this.#stopping.signal, onProgress })
+    const fetching = this.#fetcher.accept(permit, peer, chain, { signal: this.#stopping.signal, onProgress, mayRelay })
     fetching.catch((error: unknown) => host.log.debug({ error }, 'failed to fetch an offered folder'))
     return ReadableStream.from(progressLines(fetching, () => this.#fetcher.progressOf(permit)))
   }
 
   /**
-   * Copies an uploaded snapshot to the replicas before its job is signed, because a signature would expire during a
+   * Copies an uploaded snapshot to other nodes before its job is signed, because a signature would expire during a
    * long transfer. The client repeats the request until the copy is complete.
    */
   async replicate(request: Request, caller: Caller): Promise<TransferProgress & { isComplete: boolean }> {
@@ -198,45 +197,29 @@ export class FolderService implements FolderAccess {
     return { ...this.#replication.progressOf(permit), isComplete }
   }
 
-  /** Makes sure that a majority of this node and `replicas` keeps a job's snapshot until the job ends. */
-  async keep(statement: NonNullable<Plain>, replicas: readonly PeerId[]): Promise<void> {
-    const permit = verifyPermit(statement, this.#dependencies)
-    this.store.touch(permit, permit.jobId)
+  /** Keeps a job's folder here for as long as it is needed. Throws `RECORD_NOT_FOUND` unless all of it is stored. */
+  async keep(job: SignedJob): Promise<Shipment> {
+    const permit = permitOf(job)
     await this.#requireStored(permit)
     const { version } = await this.store.manifest(permit)
-    if (version > (permit.version ?? 1))
+    if (version > (job.description.stage.snapshot?.version ?? 1))
       throw malformedJob(['stage', 'snapshot'], `add \`version: ${version}\`, which is the version of its manifest`)
-    await this.#copy(permit, replicas)
+    this.#pin(permit)
+    return this.#shipmentOf(permit, job)
   }
 
-  /** Keeps the snapshot of an accepted job like `keep`. What this node lacks comes from the log's other replicas. */
-  async keepAgain(statement: NonNullable<Plain>, replicas: readonly PeerId[]): Promise<void> {
-    const { host, logGroups } = this.#dependencies
-    const permit = verifyPermit(statement, this.#dependencies)
-    const { jobId, origin } = permit
-    const sources = logGroups()
-      .replicasOf(origin)
-      .filter((node) => node !== host.self && host.nodes.get(node)?.state === 'alive')
-    if (jobId !== undefined && sources.length > 0) {
-      this.store.touch(permit, jobId)
-      await this.#fetcher.fetch(permit, { jobId, sources, signal: this.#stopping.signal, onProgress: () => {} })
-    }
-    await this.keep(statement, replicas)
+  #pin({ submitted, ...name }: Permit): void {
+    if (!submitted) return
+    this.#dependencies.sweep.note(submitted)
+    this.store.touch(name, submitted.id)
   }
 
-  /** Answers a request for a job's snapshot in CBOR. Only the nodes that run the job or replicate its log may read it. */
+  /** Answers a request for a job's snapshot in CBOR. Only the nodes that run the job may read it. */
   async serve(jobId: JobId, wanted: WantedChunks, caller: Caller): Promise<Uint8Array<ArrayBuffer>> {
-    const view = this.#dependencies.view(jobId)
-    if (view === undefined) throw new RoostError('JOB_NOT_FOUND', `this node does not control job ${jobId}`)
-    const isAllowed = (peer: PeerId): boolean =>
-      view.units.some(({ node }) => node === peer) ||
-      this.#dependencies.logGroups().replicasOf(view.controller).includes(peer)
-    if (caller.via !== 'peer' || !caller.peer || !isAllowed(caller.peer))
-      throw new RoostError('DENIED', 'only the nodes that run a job or store its log may fetch its folder')
-    const { owner, submission } = await this.#dependencies.submissionOf(jobId)
-    const { snapshot } = submission.description.stage
+    const { owner, description } = await this.#dependencies.keptJobs.requireWorker(jobId, caller)
+    const { snapshot } = description.stage
     if (snapshot === undefined) throw folderNotStored()
-    return this.relay.serve(caller.peer, this.#fetcher.shared({ owner, sha256: snapshot.sha256 }), wanted)
+    return this.relay.serve(caller.peer!, this.#fetcher.shared({ owner, sha256: snapshot.sha256 }), wanted)
   }
 
   /** Opens the large files of a snapshot, if they can be read here. */
@@ -267,16 +250,17 @@ export class FolderService implements FolderAccess {
 
   readonly offerResults: FolderAccess['offerResults'] = (owner, sandbox) => this.#results.add(owner, sandbox)
 
-  readonly open: FolderAccess['open'] = async ({ owner, jobId, controller, holders = [] }, { sha256 }, options) => {
-    const { host, controllerOf } = this.#dependencies
+  readonly open: FolderAccess['open'] = async (order, { sha256 }, options) => {
+    const { host, keptJobs } = this.#dependencies
+    const { owner, jobId } = order
     const name = { owner, sha256 }
     this.#usedAtMs = performance.now()
-    const isDown = (node: PeerId): number => Number(host.nodes.get(node)?.state !== 'alive')
-    const sources = [controllerOf(controller), controller, ...holders].filter((node) => node !== host.self)
-    sources.sort((one, other) => isDown(one) - isDown(other))
     const errorWithout = (silent: readonly PeerId[]): RoostError | undefined =>
       new AbsentHolders(host).among("the job's folder", silent)
-    await this.#fetcher.fetch(name, { jobId, sources, errorWithout, ...options })
+    await keptJobs.fromKeepers(order, options.signal, (nodes) => {
+      const sources = nodes.filter((node) => node !== host.self)
+      return this.#fetcher.fetch(name, { jobId, sources, errorWithout, ...options })
+    })
     const manifest = await this.store.manifest(name)
     const timer = setInterval(() => void this.store.manifest(name).catch(() => {}), TOUCH_MS).unref()
     return {
@@ -287,45 +271,44 @@ export class FolderService implements FolderAccess {
     }
   }
 
+  /** Without a description of the job, nothing says which nodes may have the folder. Its submission then copies it. */
   async #replicateOwn(permit: Permit): Promise<void> {
-    const { host, logGroups } = this.#dependencies
+    const { choice, logGroups } = this.#dependencies
     await this.#requireStored(permit)
-    // Fail as the submission would if the replicas are too old for jobs with folders.
     logGroups().requireAccepting()
-    for (let giveUpMs: number | undefined; ; await pause(LEADER_RETRY_MS)) {
-      const { leader, isInterim } = await logGroups().routeSubmission({ mayBeInterim: true })
-      if (isInterim) return
-      await logGroups().copyToReplicas(host.self, (replicas) => this.#copy(permit, replicas))
-      try {
-        if (leader !== host.self) await this.#replication.push(permit, leader)
-        return
-      } catch (thrown) {
-        // The time counts from the first failure, because a copy can take much longer.
-        giveUpMs ??= performance.now() + LEADER_WAIT_MS_MAX
-        if (!indicatesLeaderChange(thrown) || this.#stopping.signal.aborted || performance.now() > giveUpMs)
-          throw thrown
-      }
-    }
+    const job = jobOf(permit)
+    // The number of copies follows from the job log, which the first job creates.
+    if (!job || (await logGroups().routeSubmission({ mayBeInterim: true })).isInterim) return
+    const keepers = await choice.spread(job, this.#shipmentOf(permit, job))
+    if (keepers.length > 0) this.#keepers.renew(snapshotKey(permit), keepers)
   }
 
   async #requireStored(permit: Permit): Promise<void> {
     if ((await this.store.missing(permit)).chunks.length > 0) throw folderNotStored()
   }
 
-  /** Accepts a folder that its owner signed for this node, or one from a replica of its submit node's job log. */
+  /** Accepts a folder that its owner signed for this node, a child's folder at its controller, or a keeper's copy. */
   async #authorize(request: Request, { peer }: Caller): Promise<{ permit: Permit; chunks: readonly Uint8Array[] }> {
-    const { host, logGroups } = this.#dependencies
+    const { self } = this.#dependencies.host
     const { permit, chunks } = await this.#read(request)
-    if (permit.origin !== host.self && (peer === undefined || !logGroups().mayGive(peer, permit.origin)))
-      throw notAReplica(permit)
+    if (permit.origin !== self && peer !== self) await this.#requireWelcome(permit, peer)
     this.#usedAtMs = performance.now()
     return { permit, chunks }
+  }
+
+  /** Returns the job for which this node may store a folder. Before the submission, only the submit node may send it. */
+  async #requireWelcome(permit: Permit, peer: PeerId | undefined): Promise<PrivateJob> {
+    const job = jobOf(permit)
+    if (!job || peer === undefined || (!permit.submitted && peer !== permit.origin))
+      throw new RoostError('DENIED', `this node does not store the folders submitted at ${permit.origin}`)
+    await this.#dependencies.choice.requireWelcome(job)
+    return job
   }
 
   async #read(request: Request): Promise<ChunkMessage & { permit: Permit }> {
     const { statement, ...message } = await readChunkMessage(request)
     if (statement === undefined) throw new RoostError('SIGNATURE_REQUIRED', 'the body has no field `statement`')
-    return { ...message, permit: verifyPermit(decodeStatement(statement), this.#dependencies) }
+    return { ...message, permit: verifyPermit(decodeStatement(statement), updateIn(request), this.#dependencies) }
   }
 
   /** Removes the folders that no job needs. */
@@ -350,10 +333,6 @@ async function* progressLines(work: Promise<void>, progress: () => TransferProgr
     state = await Promise.race([ended, pause(PROGRESS_MS, 'running', { ref: false })])
     yield Buffer.from(`${JSON.stringify({ ...progress(), isComplete: state === 'done' })}\n`)
   }
-}
-
-function notAReplica({ origin }: Permit): RoostError {
-  return new RoostError('DENIED', `this node does not store the folders submitted at ${origin}`)
 }
 
 function requireLocal({ via }: Caller): void {

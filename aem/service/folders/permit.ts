@@ -1,23 +1,20 @@
 import type { Host, SignedStatement } from '../../../overlay/contract/index.ts'
 import { RoostError, shape, type PeerId, type Plain } from '../../../overlay/index.ts'
 import {
-  jobIdOf,
   readDescription,
   STATEMENT_BYTES_MAX,
   SUBMIT_ACTION,
-  VerifiedSubmission,
   type CheckStatement,
+  type PrivateJob,
 } from '../../protocol/index.ts'
 import { encodeStatement } from '../http/index.ts'
 import { isSha256, SEND_FOLDER_ACTION } from '../../data/folders/index.ts'
-import type { PlannedJob } from './prefetch.ts'
+import { verifyJob, type SignedJob } from '../keepers/index.ts'
 import type { SignedSnapshot } from './replication.ts'
 
 /** What a verified request allows. */
 export interface Permit extends SignedSnapshot {
   readonly origin: PeerId
-  /** The manifest version that a submission declares. */
-  readonly version?: number
   /** The job that the owner is about to submit, as JSON. */
   readonly job?: string | undefined
 }
@@ -28,26 +25,30 @@ const sendBody = shape.record({
   job: shape.optional(shape.text(STATEMENT_BYTES_MAX)),
 })
 
-/** Verifies a job's submission, or a request to send its folder. */
+/** Verifies a job's submission with its update, or a request to send its folder. */
 export function verifyPermit(
   signed: NonNullable<Plain>,
+  update: SignedJob['update'],
   { check, host }: { readonly check: CheckStatement; readonly host: Host },
 ): Permit {
-  const statement = encodeStatement(signed)
-  if ((signed as unknown as SignedStatement).statement.action === SUBMIT_ACTION) {
-    const { owner, submission } = VerifiedSubmission.verify(signed, check)
-    const { sha256, version = 1 } = submission.description.stage.snapshot ?? {}
-    const jobId = jobIdOf(signed, host.runtime.crypto)
-    return { statement, owner, sha256: requireHash(sha256), version, origin: submission.controller, jobId }
-  }
+  if ((signed as unknown as SignedStatement).statement.action === SUBMIT_ACTION)
+    return permitOf(verifyJob({ statement: signed, update }, { check, crypto: host.runtime.crypto }))
   const { owner, body } = check(signed, SEND_FOLDER_ACTION, { fresh: false })
   const { controller, sha256, job } = sendBody(body, 'statement')
-  return { statement, owner, sha256: requireHash(sha256), origin: controller, job }
+  return { statement: encodeStatement(signed), owner, sha256: requireHash(sha256), origin: controller, job }
 }
 
-export function plannedJobOf({ owner, job = '' }: Permit): PlannedJob {
+export function permitOf(submitted: SignedJob): Permit {
+  const { statement, owner, controller: origin, description } = submitted
+  const sha256 = requireHash(description.stage.snapshot?.sha256)
+  return { statement: encodeStatement(statement), owner, sha256, origin, submitted }
+}
+
+/** Returns the job that decides which nodes may have a snapshot, or undefined if the request describes none. */
+export function jobOf({ owner, origin: controller, submitted, job }: Permit): PrivateJob | undefined {
+  if (job === undefined) return submitted
   try {
-    return { owner, description: readDescription(JSON.parse(job)) }
+    return { owner, controller, description: readDescription(JSON.parse(job)) }
   } catch (cause) {
     throw new RoostError('MESSAGE_MALFORMED', "the signed request's `job` is not a job description in JSON", { cause })
   }

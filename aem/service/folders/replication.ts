@@ -1,10 +1,9 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { encode } from 'cborg'
-import { asRoostError, RoostError, shape, type PeerId } from '../../../overlay/index.ts'
+import { BoundedSet, RoostError, shape, type PeerId } from '../../../overlay/index.ts'
 import { NO_PROGRESS, remoteSink, transfer, type Chunk, type TransferProgress } from '../../data/folders/index.ts'
-import type { JobId } from '../../protocol/index.ts'
-import { LOCAL_COPY, snapshotKey, toMajority, type SnapshotName } from '../../data/store/index.ts'
+import { snapshotKey, type SnapshotName } from '../../data/store/index.ts'
 import { boundedJson, boundedLines } from '../http/index.ts'
+import { updateHeaders, type SignedJob } from '../keepers/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 import { packChunks } from './chunk-message.ts'
 import type { SharedSnapshot, SnapshotRelay } from './relay.ts'
@@ -13,14 +12,14 @@ import type { SharedSnapshot, SnapshotRelay } from './relay.ts'
 export const BATCH_MS_MAX = 300_000
 /** Fits the longest list of missing chunks. */
 const REPLY_BYTES_MAX = 8 * 1024 ** 2
-/** How long the chosen replicas may make no progress before the others get a copy too. */
-const STALLED_MS = 5_000
+/** How many finished copies are remembered. Forgetting one costs sending a manifest again. */
+const COPIED_COUNT_MAX = 1_000
 
 /** A snapshot with an encoded request from its owner that allows storing it. */
 export interface SignedSnapshot extends SnapshotName {
   readonly statement: Uint8Array
-  /** Set if the request is this job's submission. The replicas then normally have the snapshot already. */
-  readonly jobId?: JobId
+  /** Set if the request is this job's submission. */
+  readonly submitted?: SignedJob
 }
 
 interface Copy {
@@ -36,43 +35,20 @@ interface Dependencies {
   readonly signal: AbortSignal
 }
 
+export type Role = 'keeper' | 'worker'
+
 type OnProgress = (progress: TransferProgress) => void
 
 const offerState = shape.record({ sentBytes: shape.integer(), totalBytes: shape.integer(), isComplete: shape.boolean })
 
-/** Copies snapshots to the replicas of a job log, and to likely workers. Only a node's own answer counts as its copy. */
+/** Copies snapshots to the keepers of a job, and to likely workers. Only a node's own answer counts as its copy. */
 export class FolderReplication {
   readonly #dependencies: Dependencies
   readonly #copies = new Map<string, Copy>()
+  readonly #copied = new BoundedSet<string>(COPIED_COUNT_MAX)
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies
-  }
-
-  /**
-   * Resolves once a majority of this node and `others` has the snapshot. `chosen`, which must complete a majority, are
-   * tried first. Otherwise, all get a copy, and the last ones continue in the background. Throws `GROUP_UNREACHABLE` if
-   * too many fail.
-   */
-  async copy(snapshot: SignedSnapshot, others: readonly PeerId[], chosen: readonly PeerId[]): Promise<void> {
-    if (chosen.length < others.length && (await this.#pushUnlessStalled(snapshot, chosen))) return
-    const copies = others.map((node) => this.push(snapshot, node))
-    return toMajority([LOCAL_COPY, ...copies]).catch((cause: unknown) => Promise.reject(noMajority(cause)))
-  }
-
-  /** Returns whether all nodes have the snapshot. After a failure or a stall, their other copies continue. */
-  async #pushUnlessStalled(snapshot: SignedSnapshot, nodes: readonly PeerId[]): Promise<boolean> {
-    const isCopied = Promise.all(nodes.map((node) => this.push(snapshot, node))).then(
-      () => true,
-      () => false,
-    )
-    const progress = (): string =>
-      nodes.map((node) => this.#copies.get(copyKey(snapshot, node))?.progress.sentBytes ?? 0).join()
-    for (;;) {
-      const before = progress()
-      const outcome = await Promise.race([isCopied, pause(STALLED_MS, undefined, { ref: false })])
-      if (outcome !== undefined || progress() === before) return outcome ?? false
-    }
   }
 
   /** Copies a stored snapshot to a node: through the chain if that works, and otherwise by sending what is missing. */
@@ -81,11 +57,15 @@ export class FolderReplication {
     await this.#inTurn(snapshot, node, (onProgress) => this.#sendBatches(snapshot, node, onProgress))
   }
 
-  /** Adds a node to the chain of a snapshot, which may still be arriving. Returns whether the node has stored it all. */
-  async offer(snapshot: SignedSnapshot, node: PeerId): Promise<boolean> {
+  /**
+   * Adds a node to the chain of a snapshot, which may still be arriving. Returns whether the node has stored it all. A mere
+   * `worker` takes it only if it could start the job now.
+   */
+  async offer(snapshot: SignedSnapshot, node: PeerId, role: Role = 'keeper'): Promise<boolean> {
     const { relay, shared } = this.#dependencies
     try {
-      await this.#inTurn(snapshot, node, (onProgress) => this.#sendOffer(snapshot, node, onProgress))
+      await this.#inTurn(snapshot, node, (onProgress) => this.#sendOffer(snapshot, node, role, onProgress))
+      this.#copied.add(copyKey(snapshot, node))
       return true
     } catch {
       relay.dismiss(node, shared(snapshot))
@@ -111,15 +91,17 @@ export class FolderReplication {
     await copy.done
   }
 
-  async #sendOffer(snapshot: SignedSnapshot, node: PeerId, onProgress: OnProgress): Promise<void> {
+  async #sendOffer(snapshot: SignedSnapshot, node: PeerId, role: Role, onProgress: OnProgress): Promise<void> {
     const { controllers, relay, shared, signal } = this.#dependencies
     const chain = relay.admit(node, shared(snapshot))
-    const head = await packChunks(snapshot.jobId ? [] : await shared(snapshot).store.readHead(snapshot))
+    const head = await packChunks(
+      this.#copied.has(copyKey(snapshot, node)) ? [] : await shared(snapshot).store.readHead(snapshot),
+    )
     const stalled = new AbortController()
     using timer = setTimeout(() => stalled.abort(), BATCH_MS_MAX).unref()
-    const response = await controllers.ask(node, '/folders/offer', {
+    const response = await controllers.ask(node, `/folders/offer?role=${role}`, {
       method: 'POST',
-      headers: { 'content-type': 'application/cbor' },
+      headers: { 'content-type': 'application/cbor', ...updateHeaders(snapshot.submitted?.update) },
       body: encode({ statement: snapshot.statement, chain, ...head }) as Uint8Array<ArrayBuffer>,
       signal: AbortSignal.any([signal, stalled.signal]),
     })
@@ -135,8 +117,17 @@ export class FolderReplication {
   async #sendBatches(snapshot: SignedSnapshot, node: PeerId, onProgress: OnProgress): Promise<void> {
     const { controllers, shared, signal: stopping } = this.#dependencies
     const ask = (path: string, init: RequestInit): Promise<Response> =>
-      controllers.ask(node, path, { ...init, signal: AbortSignal.any([stopping, AbortSignal.timeout(BATCH_MS_MAX)]) })
+      controllers.ask(node, path, {
+        ...init,
+        headers: { ...Object.fromEntries(new Headers(init.headers)), ...updateHeaders(snapshot.submitted?.update) },
+        signal: AbortSignal.any([stopping, AbortSignal.timeout(BATCH_MS_MAX)]),
+      })
     await sendSnapshot(shared(snapshot), snapshot.statement, ask, onProgress)
+  }
+
+  /** Returns how many bytes a node has received of a copy that is under way. */
+  sentBytesOf(name: SnapshotName, node: PeerId): number {
+    return this.#copies.get(copyKey(name, node))?.progress.sentBytes ?? 0
   }
 
   /** Returns the progress of the copy that is furthest along. */
@@ -166,18 +157,4 @@ export async function sendSnapshot(
 
 function copyKey(snapshot: SnapshotName, node: PeerId): string {
   return `${snapshotKey(snapshot)} ${node}`
-}
-
-function noMajority(cause: unknown): RoostError {
-  const { code, message } = asRoostError(cause)
-  if (code === 'OBJECT_CORRUPT') return asRoostError(cause)
-  return new RoostError(
-    'GROUP_UNREACHABLE',
-    `the folder did not reach a majority of the job log replicas: ${message}`,
-    {
-      cause,
-      certain: true,
-      hint: 'check `roost nodes` and try again; the transfer resumes where it stopped',
-    },
-  )
 }

@@ -62,7 +62,7 @@ function servicesOf(parts: Parts): NonNullable<RunningPlugin['services']> {
     'roost.workload': {
       unitsCount: () => agent.allocatedCount(),
       idleGroups: () => idleLogsOf(logGroups, host.nodes),
-      evacuation: evacuationOf(agent, launcher, results, savedFiles),
+      evacuation: evacuationOf(agent, launcher, results, savedFiles, parts.onlyCopies),
     } satisfies Workload,
     'roost.member-jobs': {
       list: (user, { all }) =>
@@ -76,12 +76,12 @@ function servicesOf(parts: Parts): NonNullable<RunningPlugin['services']> {
 
 function routesOf(parts: Parts): Routes {
   const { host, settings, agent, files, common, ledger, controllers, earlySearch } = parts
-  const { folders, launcher, gpus, meters, results, stale, resolver, jobs } = parts
+  const { launcher, gpus, meters, results, stale, resolver, jobs } = parts
   const { self, nodes, runtime } = host
   const api = apiDependenciesOf(parts)
   const localUnits = new LocalUnitApi({ ...api, files, dataDir: host.dataDir })
   const explainer = new JobExplainer({ ...api, grid: host.grid, runtime, jobs, localUnits })
-  const submissions = new SubmitApi({ ...api, audit: host.audit, files, folders, earlySearch })
+  const submissions = new SubmitApi({ ...api, audit: host.audit, files, earlySearch })
   const dispatch = async (request: Request, caller: Caller): Promise<Response> => routes.app.fetch(request, { caller })
   const routes: Routes = asRoutes(
     jobRoutes({
@@ -93,7 +93,7 @@ function routesOf(parts: Parts): Routes {
       localUnits,
       explainer,
       children: async () =>
-        new (await import('../children/index.ts')).ChildApi({ ...api, host, folders, submissions, dispatch }),
+        new (await import('../children/index.ts')).ChildApi({ ...api, host, submissions, dispatch }),
       events: new EventApi({ ...api, stale }, resolver),
       inJob: new InJobApi({ agent, meters }),
       units: new UnitApi({ ...api, stale, backups: results.router }, jobs, localUnits),
@@ -106,14 +106,15 @@ function routesOf(parts: Parts): Routes {
 }
 
 function apiDependenciesOf(parts: Parts): ApiDependencies {
-  const { host, settings, agent, files, inputs, archive, launcher, inputReplication, logGroups, growth } = parts
+  const { host, settings, agent, files, inputs, archive, launcher, inputKeeper, inputReader, logGroups, growth } = parts
   const { common, check, readers, controllers, remoteJobs, policyOf, fitCheck } = parts
   return {
     self: host.self,
     agent,
     launcher,
     inputs,
-    inputReplication,
+    inputKeeper,
+    inputReader,
     controllers,
     logGroups,
     archive,

@@ -1,15 +1,15 @@
 import { Notifier, NoticeSender } from '../../notices/index.ts'
-import { LogGroups, submittedIdOf, type JobId, type VerifiedSubmission } from '../../protocol/index.ts'
+import { LogGroups, submittedIdOf, type JobEvent, type JobId, type VerifiedSubmission } from '../../protocol/index.ts'
 import { FitCheck } from '../fit-check.ts'
-import { FolderService } from '../folders/index.ts'
 import { expiredJobs } from '../forget-old-jobs.ts'
 import { LogNotifier } from '../http/index.ts'
 import type { JobLending } from '../lending/index.ts'
 import { matchesStatement, verifyLogged } from '../logged-submission.ts'
-import { AbsentHolders, DirectoryPublisher, noticeRelay } from '../peers/index.ts'
-import { Checkpoints, InputReplication } from '../staging/index.ts'
+import { DirectoryPublisher, noticeRelay } from '../peers/index.ts'
+import { Checkpoints } from '../staging/index.ts'
 import { UsageSync } from '../usage-sync.ts'
 import type { Basis } from './basis.ts'
+import { createKeepers, type Keepers } from './keepers.ts'
 import type { Machine } from './machine.ts'
 import type { Peers } from './peers.ts'
 import type { Stores } from './stores.ts'
@@ -20,10 +20,8 @@ export interface Controller extends JobLogs, Notices {
   readonly fitCheck: FitCheck
 }
 
-interface JobLogs {
+interface JobLogs extends Keepers {
   readonly logGroups: LogGroups
-  readonly inputReplication: InputReplication
-  readonly folders: FolderService
   readonly checkpoints: Checkpoints
   readonly submissionOf: (jobId: JobId) => Promise<VerifiedSubmission>
 }
@@ -62,7 +60,7 @@ export function createController(earlier: Earlier, later: Later): Controller {
 }
 
 function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Later): JobLogs {
-  const { host, settings, agent, shutdown, controllers, remoteJobs, check, policyOf } = earlier
+  const { host, settings, agent, controllers, remoteJobs, check } = earlier
   const { inputs, checkpointFiles, jobLogs, localJobs, archive } = earlier
   const { self, log } = host
   const logGroups: LogGroups = new LogGroups({
@@ -71,45 +69,20 @@ function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Lat
     copiesCount: settings.copiesCount,
     localJobs,
     jobLogs,
-    inputs: {
-      spread: (job, statement, others) => inputReplication.copyAgain(job, statement, others),
-      spreadFolder: (statement, others) => folders.keepAgain(statement, others),
-      spreadCheckpoints: (job, others) => checkpoints.copyAgain(job, others),
-      remove: (jobId) => inputs.remove(jobId),
-    },
+    removeInputs: (jobId) => inputs.remove(jobId),
     onReplica: () => records.announceNode(),
     hasUnsentResults: later.hasUnsentResults,
     matchesStatement: (event) => matchesStatement(event, host.runtime.crypto),
     archive: (jobId, events) => archive.put(jobId, events),
     expired: (ended) => expiredJobs(ended, host.runtime.wallMs),
   })
-  const inputReplication: InputReplication = new InputReplication({
-    self,
-    inputs,
-    controllers,
-    holders: new AbsentHolders(host),
-    controllerOf: (origin) => agent.controllerOf(origin),
-    replicasOf: (origin) => logGroups.replicasOf(origin),
-  })
-  const submissionOf = async (jobId: JobId): Promise<VerifiedSubmission> => {
+  const firstEventOf = async (jobId: JobId): Promise<JobEvent | undefined> => {
     const id = submittedIdOf(jobId)
-    const first = logGroups.events(id, 1, 1)[0] ?? (await jobLogs.read(id, 1, 1))[0]
-    return verifyLogged(id, first, host)
+    return logGroups.events(id, 1, 1)[0] ?? (await jobLogs.read(id, 1, 1))[0]
   }
-  const folders: FolderService = new FolderService({
-    ...settings.folders,
-    submissionOf,
-    host,
-    controllers,
-    check,
-    view: (jobId) => agent.placedView(jobId) ?? logGroups.view(jobId),
-    controllerOf: (origin) => agent.controllerOf(origin),
-    logGroups: () => logGroups,
-    policyOf,
-    lending: later.lending,
-    sandboxBytesMax: settings.sandboxBytesMax,
-  })
-  shutdown.background.defer(() => folders.stop())
+  const submissionOf = async (jobId: JobId): Promise<VerifiedSubmission> =>
+    verifyLogged(submittedIdOf(jobId), await firstEventOf(jobId), host)
+  const keepers = createKeepers({ ...earlier, logGroups, firstEventOf, submissionOf, lending: later.lending })
   const checkpoints: Checkpoints = new Checkpoints({
     self,
     log,
@@ -121,7 +94,7 @@ function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Lat
     check,
     wallMs: () => host.runtime.wallMs,
   })
-  return { logGroups, inputReplication, folders, checkpoints, submissionOf }
+  return { ...keepers, logGroups, checkpoints, submissionOf }
 }
 
 function createNotices(

@@ -8,6 +8,7 @@ import {
   type JobRequest,
   type CheckStatement,
   type CommonPorts,
+  type ControllerPorts,
 } from '../../protocol/index.ts'
 import type { ApiDependencies } from '../api/index.ts'
 import { auditedCheck } from '../auditing.ts'
@@ -22,6 +23,8 @@ import type { Stores } from './stores.ts'
 export interface Peers {
   readonly env: CallEnv<JobRequest, JobReply>
   readonly common: CommonPorts
+  /** The policy without cordons, which only delay a job. */
+  readonly lastingPolicy: CommonPorts['policy']
   readonly check: CheckStatement
   readonly readers: ReadAccess
   readonly controllers: ControllerClient
@@ -63,5 +66,30 @@ export function connectPeers({ host, agent, files, ledger }: Basis & Stores): Pe
     onError: ({ about, error }) => log.warn({ about, error }, 'background job task failed'),
   }
   const policyOf: Peers['policyOf'] = (job) => new JobPolicy(common, subjectOf(job))
-  return { env, common, check, readers, controllers, remoteJobs, earlySearch, policyOf, client }
+  return {
+    env,
+    common,
+    lastingPolicy: placement,
+    check,
+    readers,
+    controllers,
+    remoteJobs,
+    earlySearch,
+    policyOf,
+    client,
+  }
+}
+
+export function standingPortsOf({
+  trust,
+  nodes,
+  groups,
+}: Basis['host']): Pick<ControllerPorts, 'isNodeRemoved' | 'isNodeLeaving'> {
+  return {
+    isNodeRemoved: (node) => trust.isNodeRemoved?.(node) === true,
+    // A node that a rebuild has given up as lost can return for good.
+    isNodeLeaving: (node) =>
+      (nodes.get(node)?.state === 'alive' ? groups.recovery?.retiring.has(node) : groups.recovery?.isGivenUp(node)) ===
+      true,
+  }
 }

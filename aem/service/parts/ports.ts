@@ -6,6 +6,7 @@ import { allNodesOf } from '../fit-check.ts'
 import { fullDiskCheck } from '../full-disk.ts'
 import { jobInputs, PublishedOutputs } from '../staging/index.ts'
 import type { Parts } from './assemble.ts'
+import { standingPortsOf } from './peers.ts'
 
 /** Returns the ports through which the scheduler runs units on this machine. */
 export function workerPortsOf(parts: Parts): JobPorts['worker'] {
@@ -58,17 +59,18 @@ export function controllerPortsOf(parts: Parts): ControllerPorts {
     archive,
     isAdmin: (member) => trust.members?.get(member)?.role === 'admin',
     keeps: (jobId) => logGroups.keeps(jobId),
+    ...standingPortsOf(host),
     replicasOf: (origin) => logGroups.replicasOf(origin),
+    keepers: {
+      policy: parts.lastingPolicy,
+      isOverdue: (node) => logGroups.isOverdue(node),
+      copy: (order) => parts.inputKeeper.order(order),
+      copyCheckpoints: (job, to) => parts.checkpoints.copyAgain(job, [to]),
+    },
     roundTripMsTo: (node) => host.links?.get(node).roundTripMs,
     reachedFrom: parts.reach.reachedFrom,
     folderWorkersOf: (job) => folders.prefetch.workersOf(job),
     allNodes: () => allNodesOf(host),
-    isNodeRemoved: (node) => trust.isNodeRemoved?.(node) === true,
-    // A node that a rebuild has given up as lost can return for good.
-    isNodeLeaving: (node) =>
-      (host.nodes.get(node)?.state === 'alive'
-        ? host.groups.recovery?.retiring.has(node)
-        : host.groups.recovery?.isGivenUp(node)) === true,
     remoteEnd: (jobId) => remoteJobs.end(jobId),
     remoteProgress: (jobId) => remoteJobs.progress(jobId),
     remoteJobsOf: (owner) => remoteJobs.unfinishedOf(owner),

@@ -7,7 +7,7 @@ import { lendingHoursOf, offerAttributes, offerOf } from '../attribute-offer.ts'
 import { GUEST_CHECK_MS } from '../lending/index.ts'
 import { offerMetrics } from '../metrics.ts'
 import { endJobsOfRemovedMembers } from '../removed-members.ts'
-import { JobSecretSweep, UnitSecretSweep } from '../staging/index.ts'
+import { UnitSecretSweep } from '../staging/index.ts'
 import type { Parts } from './assemble.ts'
 
 /** How often the secrets of ended jobs and units are looked for. */
@@ -16,7 +16,6 @@ const SECRET_SWEEP_MS = 10_000
 /** Takes up the jobs and units of an earlier run, and opens the scheduler to requests. */
 export async function recover(parts: Parts, ports: JobPorts): Promise<void> {
   const { host, settings, agent, env, launcher, sharing, lending, logGroups, savedFiles } = parts
-  const { localJobs, jobLogs, inputs } = parts
   await launcher.ready?.()
   if (settings.ledger !== false && settings.backEnd.kind === 'local' && !host.isClient)
     await sharing.start(host, launcher, settings.ledger)
@@ -24,9 +23,7 @@ export async function recover(parts: Parts, ports: JobPorts): Promise<void> {
   lending?.start()
   await logGroups.start(env)
   await savedFiles.start()
-  // Remove inputs that a crash left behind for unacknowledged jobs. This is only safe without job log groups, whose
-  // jobs are not in the local list.
-  if (logGroups.isEmpty && !localJobs.isClosed) await inputs.sweep(new Set(await jobLogs.list()))
+  await parts.inputSweep.load()
 }
 
 /** Starts the work that goes on without requests. */
@@ -35,16 +32,9 @@ export async function startUpkeep(parts: Parts): Promise<void> {
   void records.refresh()
   if ((await archive.ids('', 1)).length > 0) records.announceNode()
   void gpus?.refresh()
-  const jobSecrets = new JobSecretSweep({
-    inputs: parts.inputs,
-    controlled: (jobId) => agent.view(jobId),
-    logged: (jobId) => parts.logGroups.view(jobId),
-    look: (jobId) => parts.remoteJobs.look(jobId),
-    clock: host.runtime,
-  })
   const unitSecrets = new UnitSecretSweep(parts.units, launcher)
   const tasks = [
-    startTask(host, { name: 'job secret removal', intervalMs: SECRET_SWEEP_MS }, (fail) => jobSecrets.run(fail)),
+    startTask(host, { name: 'job secret removal', intervalMs: SECRET_SWEEP_MS }, (fail) => parts.inputSweep.run(fail)),
     startTask(host, { name: 'unit secret removal', intervalMs: SECRET_SWEEP_MS }, (fail) => unitSecrets.run(fail)),
     startTask(host, { name: 'job archive trimming', intervalMs: 3_600_000, firstDelayMs: 0 }, () => archive.trim()),
     startTask(host, { name: 'job database reserve', ...LOG_RESERVE }, () =>

@@ -86,7 +86,7 @@ export function createWorker(earlier: Earlier, data: () => Data): Worker {
 
 /** Returns what a back end calls to set up a unit and to answer it. */
 function unitServicesOf(
-  { host, agent, files, cipher, controllers, folders, inputReplication, checkpoints }: Earlier,
+  { host, agent, files, cipher, controllers, folders, inputReader, checkpoints }: Earlier,
   data: () => Data,
 ): Omit<Parameters<CreateBackEnd>[0], 'onExit'> {
   return {
@@ -96,7 +96,7 @@ function unitServicesOf(
       return new ParentSocket({ host, agent, controllers, folders }).answer(order, request)
     },
     modules: new ModuleCatalog(),
-    fetchInput: inputReplication.fetch,
+    fetchInput: inputReader.fetch,
     cipher,
     fetchSaved: (order, path, signal) => checkpoints.fetch(order, path, signal),
     restoreFiles: async (unit, earlier, signal) => (await data().savedFiles.load()).restore(unit, earlier, signal),

@@ -57,7 +57,7 @@ export const routes = {
     responses: json(z.object({}), 'Stored'),
   }),
   replicate: route('POST /folders/replicate', {
-    summary: 'Copy a snapshot to the job log replicas of the submit node',
+    summary: 'Copy a snapshot to other nodes that may read the job which the request describes',
     access: { callers: LOCAL_OR_PEER, signed: 'job.send-folder' },
     audit: { when: 'refused' },
     description: BODY,
@@ -67,10 +67,11 @@ export const routes = {
     ),
   }),
   offer: route('POST /folders/offer', {
-    summary: 'Make this node fetch a snapshot and pass it on, as a job log replica or a likely worker',
+    summary: 'Make this node fetch a snapshot and pass it on, as a keeper or a likely worker',
     access: { callers: ['peer'], signed: 'job.send-folder' },
     audit: { when: 'refused' },
     description: `${BODY} The further field \`chain\` is \`{ ticket, relays }\`.`,
+    request: { query: z.object({ role: z.enum(['keeper', 'worker']).optional() }) },
     responses: bytes('application/x-ndjson', 'Lines of `{ sentBytes, totalBytes, isComplete }`'),
   }),
   read: route('POST /folders/read', {
@@ -91,7 +92,7 @@ export const routes = {
     ),
   }),
   download: route('POST /jobs/{id}/folder', {
-    summary: "Download chunks of a job's folder (only for nodes that run the job or store its log)",
+    summary: "Download chunks of a job's folder (only for nodes that run the job)",
     access: { callers: ['peer'] },
     request: {
       params: jobParamsSchema,
@@ -120,7 +121,7 @@ export function folderRoutes({ folders, savedFiles }: RouteHandlers) {
     )
     .openapi(routes.chunking, (context) => context.json({ chunking: 'content-defined' as const }, 200))
     .openapi(routes.offer, async (context) => {
-      const lines = await folders.accept(context.req.raw, context.env.caller)
+      const lines = await folders.accept(context.req.raw, context.env.caller, context.req.valid('query').role)
       return context.body(lines, 200, { 'content-type': 'application/x-ndjson' }) as never
     })
     .openapi(routes.read, async (context) => {

@@ -19,7 +19,8 @@ import type {
 } from '../api/index.ts'
 import type { FolderService } from '../folders/index.ts'
 import { pushed, STATEMENT_HEADER, VIEWER_HEADER } from '../http/index.ts'
-import type { Checkpoints, SandboxCopies, SubmitterFiles } from '../staging/index.ts'
+import type { InputKeeper, KeptJobs } from '../keepers/index.ts'
+import type { Checkpoints, InputReader, SandboxCopies, SubmitterFiles } from '../staging/index.ts'
 import type { BackEnd, GpuMonitor, JobTrials } from '../../execution/index.ts'
 import type { ChildApi } from '../children/index.ts'
 import type { NodeIsolation } from '../isolation/index.ts'
@@ -36,6 +37,9 @@ export interface RouteHandlers {
   readonly jobs: JobApi
   readonly events: EventApi
   readonly folders: FolderService
+  readonly inputKeeper: InputKeeper
+  readonly inputReader: InputReader
+  readonly keptJobs: KeptJobs
   readonly children: () => Promise<ChildApi>
   readonly inJob: InJobApi
   readonly units: UnitApi

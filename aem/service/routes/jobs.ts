@@ -25,10 +25,27 @@ export const routes = {
     responses: json(submittedSchema, 'Stored on a majority of the job log replicas'),
   }),
   copy: route('POST /copies', {
-    summary: 'Store input files for a job whose log this node replicates',
+    summary: 'Store the input files and secrets of a job that this node may run',
     access: { callers: ['peer'], signed: 'job.submit' },
     description: 'Peers only. Takes the same form as a submission.',
     responses: json(z.object({}), 'Stored on disk'),
+  }),
+  orderCopy: route('POST /copies/orders', {
+    summary: "Make this node check its copy of a job's inputs, and pass it on",
+    access: { callers: ['peer'], signed: 'job.submit' },
+    audit: { when: 'refused' },
+    description: 'The body is the signed submission. Repeat the request while the state is `copying`.',
+    request: { query: z.object({ to: z.string().max(64).optional() }) },
+    responses: json(z.object({ state: z.enum(['stored', 'copying', 'lacking']) }), 'The state of the copy'),
+  }),
+  workers: route('GET /jobs/{id}/workers', {
+    summary: "Get a job's signed submission and the nodes that run it (only for nodes that keep its inputs)",
+    access: { callers: ['peer'] },
+    request: { params: jobParamsSchema },
+    responses: json(
+      z.object({ statement: z.string(), update: z.string().optional(), workers: z.array(z.string()) }),
+      'The requests are in base64',
+    ),
   }),
   list: route('GET /jobs', {
     summary: 'List the jobs of all reachable nodes, newest first',
@@ -72,15 +89,22 @@ export const routes = {
 }
 
 /** Returns the routes that submit, list and inspect jobs. */
-export function submitAndInspectRoutes({ submissions, jobs, events, localUnits }: RouteHandlers) {
+export function submitAndInspectRoutes({ submissions, jobs, events, localUnits, ...keeping }: RouteHandlers) {
+  const { inputKeeper, inputReader, keptJobs } = keeping
   return createRouter()
     .openapi(routes.submit, async (context) =>
       context.json(await submissions.submit(context.req.raw, requestOf(context)), 200),
     )
     .openapi(routes.copy, async (context) => {
-      await submissions.copy(context.req.raw, requestOf(context))
+      await inputKeeper.receive(context.req.raw)
       return context.json({}, 200)
     })
+    .openapi(routes.orderCopy, async (context) =>
+      context.json({ state: await inputKeeper.answer(context.req.raw, context.req.valid('query').to) }, 200),
+    )
+    .openapi(routes.workers, async (context) =>
+      context.json(await keptJobs.answer(jobPrefix(context.req.valid('param').id), context.env.caller), 200),
+    )
     .openapi(routes.list, async (context) =>
       context.json(await jobs.list(context.req.valid('query'), requestOf(context)), 200),
     )
@@ -99,11 +123,11 @@ export function submitAndInspectRoutes({ submissions, jobs, events, localUnits }
     .openapi(routes.input, async (context) => {
       const { id, name } = context.req.valid('param')
       const call = requestOf(context)
-      return stream(
-        context,
-        OCTETS,
-        await (call.statement ? jobs.ownInput(jobPrefix(id), name, call) : jobs.input(id, name, call)),
-      )
+      if (!call.statement) return stream(context, OCTETS, await inputReader.serveWorker(id, name, call))
+      // The node that the owner has asked passes the request on to the job's keepers.
+      const isKept = context.req.query('kept') === 'true'
+      const reading = isKept ? inputReader.serveOwner(id, name, call) : jobs.ownInput(jobPrefix(id), name, call)
+      return stream(context, OCTETS, await reading)
     })
     .openapi(routes.attachable, (context) =>
       context.json(localUnits.attachable(context.req.valid('param').pid, requestOf(context)), 200),

@@ -55,7 +55,8 @@ test(
     await server.up()
     const hasArchive = (): boolean =>
       globSync(`**/inputs/${saving}/checkpoints/-1-0-*`, { cwd: server.home }).length > 0
-    await until('the server has the checkpoint, which is copied last', hasArchive, REPLACED_MS)
+    await until('the server has the checkpoint', hasArchive, REPLACED_MS)
+    await until('it has the inputs', async () => (await server.ask(`/aem/jobs/${dependent}`)).keepers.length === 3)
     await desktop.kill(desktopDaemon, 'SIGTERM')
     await server.json('node', 'label', 'Door=open')
     expect(await server.run('wait', saving, dependent)).toMatchObject({ status: 0 })

@@ -153,12 +153,14 @@ describe('input files', () => {
     expect(readdirSync(root)).toEqual([])
   })
 
-  test('are garbage-collected only if their job is unknown', async () => {
-    const root = temporaryDirectory()
-    for (const name of [JOB, OTHER_JOB, 'not-a-job']) mkdirSync(join(root, name))
-    await new InputFiles(root).sweep(new Set([JOB]))
-    expect(existsSync(join(root, OTHER_JOB))).toBe(false)
-    expect(readdirSync(root)).toEqual([JOB, 'not-a-job'])
+  test('are listed by job, and removed without the checkpoints beside them', async () => {
+    const [root, input] = [temporaryDirectory(), { name: 'a', bytes: bytes.length, sha256 }]
+    const files = new InputFiles(root)
+    for (const job of [JOB, OTHER_JOB]) await files.write(job, [input], new Map([['a', bytes]]))
+    for (const name of ['not-a-job', `${JOB}/checkpoints`]) mkdirSync(join(root, name))
+    expect([...(await files.list()).keys()].toSorted()).toEqual([JOB, OTHER_JOB].toSorted())
+    for (const job of [JOB, OTHER_JOB]) await files.removeFiles(job)
+    expect([existsSync(join(root, OTHER_JOB)), readdirSync(join(root, JOB))]).toEqual([false, ['checkpoints']])
   })
 })
 

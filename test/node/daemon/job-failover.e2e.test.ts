@@ -33,6 +33,9 @@ afterEach(async () => {
 
 const kill = ({ machine, daemon }: Member): Promise<void> => machine.kill(daemon, 'SIGKILL')
 
+/** Needs its input file. While n2 is paused and n4 is down, it waits, and only n2 can keep that file for it. */
+const COUNTING = 'run: test $(wc -w < words) = 3\nwhere: worker == "n4" || worker == "n2"\nstage: { in: [words] }\n'
+
 /** Submits a job file on the first machine. */
 async function submit(text: string, files: Readonly<Record<string, string>> = {}): Promise<string> {
   const { machine } = members[0]!
@@ -56,10 +59,10 @@ test('the new controller starts a queued job with its input files, and the submi
   const [first, second, , fourth] = members as [Member, Member, Member, Member]
   await kill(fourth)
   await until('it is gone', async () => (await first.machine.ask('/status')).nodes.alive === 3)
-  const id = await submit('run: test $(wc -w < words) = 3\nwhere: worker == "n4"\nstage: { in: [words] }\n', {
-    words: 'one two three',
-  })
+  await second.machine.json('node', 'pause')
+  const id = await submit(COUNTING, { words: 'one two three' })
   await first.machine.untilReplicated(id)
+  await until('n2 keeps its file', async () => (await first.machine.ask(`/aem/jobs/${id}`)).keepers.length === 2)
   await kill(first)
   fourth.daemon = await fourth.machine.up()
   await until('it is done', async () => (await stateOf(second, id)) === 'done', 60_000)
@@ -97,7 +100,8 @@ test('a job and its files are replicated once the grid grows to three nodes, and
   await until('two are left', async () => (await first.machine.ask('/status')).nodes.alive === 2)
   const file = join(first.machine.home, 'job.yaml')
   writeFileSync(join(first.machine.home, 'words'), 'one two three')
-  writeFileSync(file, 'run: test $(wc -w < words) = 3\nwhere: worker == "n4"\nstage: { in: [words] }\n')
+  writeFileSync(file, COUNTING)
+  await second.machine.json('node', 'pause')
   const submitted = await first.machine.run('--json', 'submit', file)
   expect(submitted.status).toBe(0)
   expect(JSON.parse(submitted.stderr).warnings).toEqual([
@@ -107,6 +111,7 @@ test('a job and its files are replicated once the grid grows to three nodes, and
   await until('both have it', async () => (await first.machine.ask(`/aem/jobs/${id}`)).copies === 2)
   third.daemon = await third.machine.up()
   await second.machine.untilReplicated(id)
+  await until('n2 keeps its file', async () => (await first.machine.ask(`/aem/jobs/${id}`)).keepers.length === 2)
   // The leader counts the new replica one round trip before that replica learns of its vote.
   await untilCaughtUp(third.machine, [first.machine])
   await kill(first)

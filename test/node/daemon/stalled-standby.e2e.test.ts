@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { until, type Machine } from '../../support/machine.ts'
@@ -12,10 +12,7 @@ test('a standby that stalls during submissions gets their files, and runs the jo
   mkdirSync(cwd)
   writeFileSync(join(cwd, 'words'), 'one two three')
   const submit = async (fields: object): Promise<string> => {
-    writeFileSync(
-      join(cwd, 'job.json'),
-      JSON.stringify({ run: 'grep three words', where: 'worker == "n2"', ...fields }),
-    )
+    writeFileSync(join(cwd, 'job.json'), JSON.stringify({ run: 'grep three words', where: 'Name == "n2"', ...fields }))
     const submitted = await first.machine.runWith({ cwd }, '--json', 'submit', 'job.json')
     expect(submitted).toMatchObject({ status: 0 })
     return JSON.parse(submitted.stdout).id
@@ -25,15 +22,18 @@ test('a standby that stalls during submissions gets their files, and runs the jo
     until(`the log has ${count} copies`, async () => (await first.machine.ask(`/aem/jobs/${earlier}`)).copies === count)
   await untilCopies(2)
 
+  await second.machine.json('node', 'pause')
   second.daemon.kill('SIGSTOP')
   await untilCopies(1)
   const ids = [await submit({ stage: { here: true } }), await submit({ stage: { in: ['words'] } })]
   second.daemon.kill('SIGCONT')
-  // Files are copied in the order of their jobs.
-  const inputs = join(second.machine.dataDir, 'plugins/aem/inputs', ids[1]!)
-  await until('the standby has the files', () => existsSync(inputs) && readdirSync(inputs).length > 0)
+  for (const id of ids)
+    await until(
+      'the standby has the files',
+      async () => (await first.machine.ask(`/aem/jobs/${id}`)).keepers.length === 2,
+    )
 
   await first.machine.kill(first.daemon, 'SIGTERM')
-  await second.machine.json('node', 'label', 'worker=n2')
+  await second.machine.json('node', 'resume')
   expect(await second.machine.run('wait', ...ids)).toMatchObject({ status: 0 })
 })

@@ -104,6 +104,11 @@ export const jobSchema = z
       .literal(true)
       .optional()
       .openapi({ description: "Elements' descriptions may differ from the array's." }),
+    keepers: z
+      .array(z.string())
+      .readonly()
+      .optional()
+      .openapi({ description: 'The nodes that have the folder, input files and secrets.' }),
     attempt: z.int(),
     placement: z.enum(['none', 'matched', 'placed']),
     awaited: z

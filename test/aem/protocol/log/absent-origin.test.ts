@@ -1,17 +1,11 @@
 // @module-tag slow
 import { afterEach, expect, test, vi } from 'vitest'
 import { delegatesOf, JOB_PLUGIN_ATTRIBUTES, viewOf, type JobId } from '../../../../aem/protocol/index.ts'
-import { InputCopier } from '../../../../aem/protocol/log/input-copier.ts'
-import { PendingCopies } from '../../../../aem/protocol/log/pending-copies.ts'
-import {
-  availabilityAttributes,
-  RoostError,
-  type Attributes,
-  type PeerId,
-  type Plain,
-} from '../../../../overlay/index.ts'
+import { CheckpointCopies } from '../../../../aem/protocol/custody/checkpoint-copies.ts'
+import { availabilityAttributes, type Attributes, type PeerId, type Plain } from '../../../../overlay/index.ts'
 import { Simulation } from '../../../../sim/engine/index.ts'
 import { ALWAYS, FINALLY, JobNodes } from '../../../../sim/jobs/index.ts'
+import { KeptInputs } from '../../../../sim/jobs/kept-inputs.ts'
 import { uniformPopulation } from '../../../../sim/population/index.ts'
 import { OracleGrid } from '../../../../sim/scenario/grids/oracle-grid.ts'
 import { USER } from '../job-grid.ts'
@@ -26,6 +20,7 @@ interface Traits {
   readonly cores?: number
   readonly kind?: 'always' | 'sometimes' | 'unknown'
   readonly hasJobPlugin?: boolean
+  readonly hasLabel?: boolean
 }
 
 /** A grid whose first node submits jobs. Its log starts on the first nodes, and tests add the others. */
@@ -40,7 +35,8 @@ class Grid {
     this.sim = new Simulation({ seed, codecMode: 'strict' })
     this.nodes = new JobNodes(this.sim)
     const uniform = uniformPopulation(1, 1)
-    const attributesOf = ({ kind = 'unknown', hasJobPlugin = true }: Traits): Attributes => ({
+    const attributesOf = ({ kind = 'unknown', hasJobPlugin = true, hasLabel }: Traits): Attributes => ({
+      ...(hasLabel && { Label: true }),
       ...(hasJobPlugin && JOB_PLUGIN_ATTRIBUTES),
       ...availabilityAttributes({ kind, share: 0.5, isStated: true }),
     })
@@ -90,6 +86,10 @@ class Grid {
     return viewOf(this.nodes.logOf(jobId) ?? [])?.state
   }
 
+  keepersOf(jobId: JobId): PeerId[] | undefined {
+    return viewOf(this.nodes.logOf(jobId) ?? [])?.keepers?.toSorted()
+  }
+
   submit(job: Plain): Promise<JobId> {
     return this.sim.runTask(() => this.nodes.submitOnce(this.sim.ids[0]!, job, USER), 40_000)
   }
@@ -131,6 +131,10 @@ class Grid {
 }
 
 const WAITING = { run: 'exit 0 in 1000' }
+const stage = { directory: '/work', snapshot: { sha256: 'a'.repeat(64), bytes: 1, files: 1 } }
+/** A job with a folder that only labelled machines may read. */
+const PRIVATE = { ...WAITING, stage, where: 'Label == true', hold: true }
+const LABELLED = { hasLabel: true, cores: 1 }
 
 test('elements, a dependent job and a retry go on after the submitter and all its replicas have gone', async () => {
   const { grid, origin, first, jobId } = await Grid.start({ run: 'exit 0 in 60000', array: '1-8%1' })
@@ -238,21 +242,45 @@ test('the delegation is not extended to a machine without the job plugin', async
   grid.expectReplicas(origin, ...first)
 })
 
-test('a lost replica stays until the files have reached its replacement, but not for ever', async () => {
-  const { grid, origin, first } = await Grid.start(WAITING)
-  const [third] = grid.add({})
-  await grid.lose(origin)
-  const [fourth] = grid.add({})
-  const full = new RoostError('DISK_FULL', 'the disk is full')
-  const copy = vi.spyOn(InputCopier.prototype, 'copy').mockRejectedValue(full)
-  await grid.lose(first[0])
-  await grid.sim.run(300_000)
-  grid.expectReplicas(origin, ...first, third!, fourth!)
-  await grid.sim.run(300_000)
-  grid.expectReplicas(origin, first[1], third!, fourth!)
-  copy.mockClear().mockResolvedValue()
-  await grid.sim.run(200_000)
-  expect(copy.mock.calls.filter(([, others]) => others.includes(fourth!))).toHaveLength(1)
+test('inputs go only to machines that could run the job, and outlive all their first keepers', async () => {
+  const { grid, origin, jobId } = await Grid.start(PRIVATE)
+  expect(grid.keepersOf(jobId)).toEqual([origin])
+  const servers = grid.add(LABELLED, LABELLED)
+  await grid.sim.run(10_000)
+  expect(grid.keepersOf(jobId)).toEqual([origin, ...servers].sort())
+  const [full, ...later] = grid.add(LABELLED, LABELLED, LABELLED)
+  grid.nodes.inputs.refusing.add(full!)
+  await grid.lose(origin, ...servers)
+  const holders = [origin, ...servers, ...later].sort()
+  expect([grid.keepersOf(jobId), [...grid.nodes.inputs.holdersOf(jobId)].sort()]).toEqual([holders, holders])
+  expect(grid.nodes.internalError).toBeUndefined()
+})
+
+test('a keeper that leaves is released only after another machine has the inputs', async () => {
+  const { grid, origin, jobId } = await Grid.start(PRIVATE)
+  grid.retire(origin)
+  await grid.sim.run(REPAIR_MS)
+  expect(grid.keepersOf(jobId)).toEqual([origin])
+  const servers = grid.add(LABELLED)
+  await grid.sim.run(REPAIR_MS)
+  expect(grid.keepersOf(jobId)).toEqual(servers)
+})
+
+test('a log that names no keepers gets those replicas that have the inputs, until a permitted machine has them', async () => {
+  vi.spyOn(KeptInputs.prototype, 'store').mockReturnValueOnce([])
+  const { grid, first, jobId } = await Grid.start(PRIVATE)
+  expect(grid.keepersOf(jobId)).toBeUndefined()
+  grid.nodes.inputs.store(jobId, first[0])
+  await grid.sim.run(REPAIR_MS)
+  expect(grid.keepersOf(jobId)).toEqual([grid.sim.ids[0]])
+})
+
+test('planted bug: a keeper is logged although its copy has failed', async () => {
+  const { grid } = await Grid.start(PRIVATE)
+  vi.spyOn(KeptInputs.prototype, 'copy').mockResolvedValue('stored')
+  grid.add(LABELLED)
+  await grid.sim.run(10_000)
+  expect(grid.nodes.internalError).toMatch(/as a keeper, which does not have its inputs/)
 })
 
 /** Takes one checkpoint, replaces all the nodes that stored it, and returns the work that the next attempt starts with. */
@@ -276,7 +304,7 @@ test('a checkpoint follows the log to its new replicas', async () => {
 })
 
 test('planted bug: it is lost if replicas are replaced without a copy', async () => {
-  vi.spyOn(PendingCopies.prototype, 'add').mockReturnValue()
+  vi.spyOn(CheckpointCopies.prototype, 'repair').mockResolvedValue()
   expect(await resumeOnNewReplicas()).toBeUndefined()
 })
 
@@ -312,7 +340,7 @@ test("a retired submitter's unfinished jobs outlive its replicas", async () => {
 })
 
 test.each([1, 2, 5])('jobs survive a submitter and replicas that come and go (seed %i)', async (seed) => {
-  const job = { run: 'exit 0 in 40000', array: '1-20%2', retry: { 'node-loss': 20 } }
+  const job = { run: 'exit 0 in 40000', stage, array: '1-20%2', retry: { 'node-loss': 20 } }
   const { grid, origin } = await Grid.start(job, [{}, {}], seed)
   grid.add({ cores: 1 }, { cores: 1 }, { cores: 1, kind: 'sometimes' }, {})
   const { sim } = grid

@@ -51,7 +51,7 @@ test("one node's log can neither show nor remove a job of another submit node", 
     host,
     agent: { views: () => [] },
     localJobs: {},
-    inputs: { remove: touch },
+    removeInputs: touch,
     archive: touch,
     matchesStatement: (event: never) => matchesStatement(event, runtime.crypto),
   }

@@ -18,11 +18,7 @@ test('prefers replicas from the older half of the nodes', () => {
 })
 
 /** Builds a group of `home`, `a` and the long-dead `b`. Added nodes stay learners until the test promotes them. */
-function groupWithSlowSpare(
-  copyInputs: (peer: string) => void = () => {},
-  isAllUp = false,
-  zones: Record<string, string> = {},
-) {
+function groupWithSlowSpare(isAllUp = false, zones: Record<string, string> = {}) {
   const runtime = { self: 'home', nowMs: 120_000, rng: seededRng(1), crypto: { sign: () => new Uint8Array(64) } }
   const all = ['a', 'b', 'spare'].map((id) => ({
     id,
@@ -56,7 +52,6 @@ function groupWithSlowSpare(
     copiesCount: 3,
     client: () => client,
     head: () => head,
-    copyInputs: async (peers: string[]) => peers.forEach(copyInputs),
   } as never)
   return {
     changes,
@@ -80,22 +75,8 @@ test('no voter is removed for an unpromoted learner, and a stuck learner is drop
   expect(changes).toEqual(['add spare', 'remove spare', 'add spare'])
 })
 
-test('copying input files to a late replica is retried until it succeeds', async () => {
-  const tried: string[] = []
-  const { repairAfter, letIn } = groupWithSlowSpare((peer) => {
-    if (tried.push(peer) === 1) throw new Error('its disk is full')
-  })
-  await repairAfter(0)
-  letIn()
-  expect(await repairAfter(1_000)).toEqual(['home,a,spare', ''])
-  await repairAfter(1_000)
-  expect(tried).toEqual(['spare'])
-  for (const passedMs of [60_000, 60_000]) await repairAfter(passedMs)
-  expect(tried).toEqual(['spare', 'spare'])
-})
-
 test('a log whose replicas share a zone moves one to another zone', async () => {
-  const { repairAfter, letIn } = groupWithSlowSpare(undefined, true, { a: 'room-1', b: 'room-1', spare: 'room-2' })
+  const { repairAfter, letIn } = groupWithSlowSpare(true, { a: 'room-1', b: 'room-1', spare: 'room-2' })
   await repairAfter(0)
   letIn()
   expect(await repairAfter(1_000)).toEqual(['home,b,spare', ''])

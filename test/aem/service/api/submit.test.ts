@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { folderNotStored } from '../../../../aem/data/store/index.ts'
 import { readDescription, VerifiedSubmission } from '../../../../aem/protocol/index.ts'
 import { submitJob } from '../../../../aem/service/api/submission.ts'
 import { SubmitApi } from '../../../../aem/service/api/submit.ts'
@@ -43,6 +42,7 @@ test('a submission is retried across a leader change', async () => {
     self: origin,
     logGroups,
     controllers,
+    inputKeeper: { keep: async () => [] },
     check,
     policyOf,
     crypto: new ManualEnv(origin).crypto,
@@ -55,9 +55,8 @@ test('a submission is retried across a leader change', async () => {
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'DENIED' })
 })
 
-test('a new leader that lacks the folder of a submission is given it', async () => {
-  const stage = { here: true, snapshot: { sha256: 'a'.repeat(64), bytes: 1, files: 1 } }
-  const holders = new Set([origin])
+test('the leader learns where the inputs of a submission are, and does not get them', async () => {
+  const ask = vi.fn(async (_node: PeerId, _path: string, _init: RequestInit) => Response.json({ id: 'job' }))
   const jobs = new SubmitApi({
     self: origin,
     logGroups: {
@@ -66,17 +65,17 @@ test('a new leader that lacks the folder of a submission is given it', async () 
       routeSubmission: async () => ({ leader: other }),
       copiesOf: () => 3,
     },
-    controllers: {
-      ask: async (node: PeerId) =>
-        holders.has(node) ? Response.json({ id: 'job' }) : Promise.reject(folderNotStored()),
-    },
-    folders: { keep: async (_: unknown, nodes: PeerId[]) => nodes.forEach((node) => holders.add(node)) },
-    check: () => ({ ...check(), body: { ...check().body, description: { run: 'true', stage } } }),
+    controllers: { ask },
+    inputKeeper: { keep: async () => [origin] },
+    check,
     policyOf: () => ({ require: () => {} }),
     crypto: new ManualEnv(origin).crypto,
   } as never)
   const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
-  expect(await jobs.submit(submission(), asking as never)).toMatchObject({ id: 'job' })
+  await jobs.submit(submission(), asking as never)
+  expect(ask.mock.calls).toMatchObject([
+    [other, `/jobs?keepers=${origin}`, { headers: { 'content-type': 'application/cbor' } }],
+  ])
 })
 
 test('a former leader rejects a forwarded submission', async () => {
@@ -96,7 +95,8 @@ test('a leader that is replaced while it stores the inputs lets the submitter tr
   const jobs = new SubmitApi({
     self: other,
     logGroups: { replicasOf: () => [origin, other] },
-    inputs: { write: async () => void agent.leaderships.pop(), remove: async () => {} },
+    inputKeeper: { keep: async () => agent.leaderships.splice(0).map(() => other) },
+    inputs: { remove: async () => {} },
     policyOf: () => ({ require: () => {} }),
     crypto: new ManualEnv(origin).crypto,
     check,
@@ -106,26 +106,22 @@ test('a leader that is replaced while it stores the inputs lets the submitter tr
   await expect(jobs.submit(submission(), asking as never)).rejects.toMatchObject({ code: 'CONTROLLER_SUPERSEDED' })
 })
 
-test.each([
-  { certain: false, missed: [[origin, [other], [expect.any(String)]]] },
-  { certain: true, missed: [] },
-])(
-  'a standby that was left out is owed the files of a job that may be in the log (certain: $certain)',
+test.each([{ certain: false }, { certain: true }])(
+  'the files of a refused job stay only if it may be in the log (certain: $certain)',
   async (outcome) => {
     const description = readDescription({ run: 'true' })
     const verified = { submission: { controller: origin, description, inputs: [{ name: 'in' }] } }
     const form = { statement: {}, files: new Map([['in', new Uint8Array(1)]]) }
     const error = new RoostError('GROUP_UNREACHABLE', 'no quorum', { certain: outcome.certain })
-    const [copyLater, remove] = [vi.fn(), vi.fn()]
+    const remove = vi.fn()
     const dependencies = {
       agent: { submitted: async () => undefined, view: () => undefined, submit: () => Promise.reject(error) },
-      logGroups: { copyToReplicas: async () => [other], copyLater },
-      inputs: { write: async () => {}, remove },
+      inputKeeper: { keep: async () => [origin] },
+      inputs: { remove },
       policyOf: () => ({ require: () => {} }),
       crypto: new ManualEnv(origin).crypto,
     }
     await expect(submitJob(form as never, verified as never, dependencies as never)).rejects.toBe(error)
-    expect(copyLater.mock.calls).toEqual(outcome.missed)
     expect(remove).toHaveBeenCalledTimes(outcome.certain ? 1 : 0)
   },
 )

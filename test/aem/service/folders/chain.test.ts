@@ -13,7 +13,8 @@ import {
 } from '../../../../aem/data/folders/index.ts'
 import { HashCache, LocalSnapshot, selectFiles } from '../../../../aem/data/folders/scan/index.ts'
 import { FolderService } from '../../../../aem/service/folders/index.ts'
-import { JobPolicy, subjectOf, SUBMIT_ACTION } from '../../../../aem/protocol/index.ts'
+import { KeeperChoice, verifyJob } from '../../../../aem/service/keepers/index.ts'
+import { JOB_PLUGIN_ATTRIBUTES, JobPolicy, subjectOf, SUBMIT_ACTION } from '../../../../aem/protocol/index.ts'
 import { createRuntime, generateKey } from '../../../../node/keys/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { quiet } from '../../execution/fixture.ts'
@@ -25,13 +26,11 @@ const SOON = { timeout: 20_000 }
 
 /** What is special about node 1. */
 interface Trait {
-  readonly fault?: 'dies' | 'lies' | 'sleeps' | 'is a lost leader'
+  readonly fault?: 'dies' | 'lies' | 'sleeps' | 'is down'
   /** The nodes that know that the policy forbids the job on it. */
   readonly deniedAt?: readonly number[]
   readonly sandboxBytesMax?: number
   readonly lending?: object
-  /** Whether no node runs the job. */
-  readonly isQueued?: boolean
   /** Its availability. If this is set, the other nodes are always up. */
   readonly kind?: 'always' | 'sometimes'
   /** The only node that can run the job. */
@@ -61,11 +60,12 @@ async function start(
     }
   }
 
-  async function ask(from: number, to: number, path: string, init: RequestInit): Promise<Response> {
+  async function ask(from: number, to: number, url: string, init: RequestInit): Promise<Response> {
+    const [path, role] = url.split('?role=')
     const [service, caller] = [services[to]!, { via: 'peer', peer: IDS[from]! } as const]
     const request = new Request('http://peer', init)
     if (from !== to) requests.push(`${to}${path}`)
-    if (faultAt(to) === 'is a lost leader') throw new RoostError('PEER_UNREACHABLE', 'cannot reach the leader')
+    if (faultAt(to) === 'is down') throw new RoostError('PEER_UNREACHABLE', 'it is down')
     if (faultAt(to) === 'sleeps') {
       if (!init.signal!.aborted) await once(init.signal!, 'abort')
       throw new RoostError('CANCELLED', 'cancelled')
@@ -73,7 +73,7 @@ async function start(
     if (path === '/folders/missing') return Response.json(await service.missing(request, caller))
     if (path === '/folders/chunks') return Response.json((await service.receive(request, caller)) ?? {})
     if (path === '/folders/replicate') return Response.json(await service.replicate(request, caller))
-    if (path === '/folders/offer') return new Response(await service.accept(request, caller))
+    if (path === '/folders/offer') return new Response(await service.accept(request, caller, role as never))
     const body = JSON.parse(init.body as string)
     if (path === '/folders/read') return new Response(ReadableStream.from(carry(to, await service.relay.read(body))))
     const batch = await service.serve('job', body, caller)
@@ -86,16 +86,28 @@ async function start(
     rank: 0,
     state: 'alive',
     attributes: {
+      ...JOB_PLUGIN_ATTRIBUTES,
+      Index: at,
       ...(trait.kind && { RoostAvailability: `${at === 1 ? trait.kind : 'always'} 99% stated` }),
     },
   }))
   const candidates = trait.worker ? [infos[trait.worker]] : infos.slice(1)
-  const nodes = { get: (id: string) => infos[IDS.indexOf(id)], find: async () => ({ candidates }) }
-  const leaders = trait.fault === 'is a lost leader' ? [IDS[1], IDS[1], IDS[2]] : []
+  const nodes = { list: () => infos, get: (id: string) => infos[IDS.indexOf(id)], find: async () => ({ candidates }) }
+  const runtime = createRuntime(generateKey())
+  const check = (signed: any) => ({ owner: 'owner', body: signed.statement.body })
   const services = IDS.map((self, at) => {
     const { sandboxBytesMax, lending } = at === 1 ? trait : {}
     const denialOn = (_: unknown, { id }: { id: string }) =>
       id === IDS[1] && trait.deniedAt?.includes(at) ? 'no' : undefined
+    const ports = {
+      nodes,
+      runtime,
+      policy: { denialOn },
+      replicasOf: () => replicas,
+      ownersOf: () => [],
+      isNodeRemoved: () => false,
+      isNodeLeaving: () => false,
+    }
     return new FolderService({
       bytesMax: 2 ** 34,
       shared: new SharedFileSystems(undefined),
@@ -109,27 +121,30 @@ async function start(
         runtime: { wallMs: Date.now(), crypto: createRuntime(generateKey()).crypto },
       } as never,
       controllers: { ask: (to, path, init) => ask(at, IDS.indexOf(to), path, init!) },
-      check: (signed: any) => ({ owner: 'owner', body: signed.statement.body }),
-      view: () => ({ units: (trait.isQueued ? [] : IDS.slice(1)).map((node) => ({ node })) }) as never,
-      submissionOf: async () => ({ owner: 'owner', submission: { description: { stage: { snapshot } } } }) as never,
+      check,
+      view: () => undefined,
+      submissionOf: () => expect.unreachable(),
+      choice: new KeeperChoice({ host: { self, nodes, log: quiet }, ports, roomBytes: () => Infinity } as never),
+      keptJobs: {
+        requireWorker: async () => ({ owner: 'owner', description: { stage: { snapshot } } }) as never,
+        fromKeepers: ({ keepers = [] }, _, read) => read(keepers),
+      },
+      sweep: { note() {}, isNeeded: () => true },
       sandboxBytesMax,
-      controllerOf: (origin) => origin,
       policyOf: (job) => new JobPolicy({ nodes, policy: { denialOn } } as never, subjectOf(job)),
       lending: () => lending as never,
       logGroups: () => ({
         requireAccepting() {},
         replicasOf: () => replicas,
-        mayGive: (peer) => replicas.includes(peer) && replicas.includes(self),
-        routeSubmission: async () => ({ leader: leaders.shift() ?? IDS[0]!, isInterim: false }),
-        copyToReplicas: (_, copy) => copy(replicas).then(() => []),
+        routeSubmission: async () => ({ leader: IDS[0]!, isInterim: false }),
       }),
     })
   })
   onTestFinished(() => services.forEach((service) => service.stop()))
 
-  const sign = (fields?: object): Uint8Array => {
+  const sign = (fields?: object, isLarge = true): Uint8Array => {
     const job = fields && {
-      job: JSON.stringify({ run: 'true', stage: { snapshot: { ...snapshot, files: 500 } }, ...fields }),
+      job: JSON.stringify({ run: 'true', stage: { snapshot: { ...snapshot, files: isLarge ? 500 : 1 } }, ...fields }),
     }
     const empty = new Uint8Array()
     return encode({
@@ -152,25 +167,26 @@ async function start(
       (await Promise.all(stores().map((store) => store.missing(name)))).flatMap(({ chunks }, at) =>
         chunks.length ? [] : at,
       ),
-    async send(job?: object, beforeBatch = async (): Promise<void> => {}) {
-      const sink = remoteSink(sign(job), async (path, init) => (await ask(0, 0, path, init)).json(), local.head)
+    /** By default, the job is held, so that no worker gets its folder. */
+    async send(job?: object | null, beforeBatch = async (): Promise<void> => {}) {
+      const statement = job === null ? sign() : sign(job ?? { hold: true }, job !== undefined)
+      const sink = remoteSink(statement, async (path, init) => (await ask(0, 0, path, init)).json(), local.head)
       await transfer((chunks) => beforeBatch().then(() => chunks.map((chunk) => local.read(chunk))), sink)
       while (!(await sink.replicate()).isComplete);
     },
-    /** Has node `at` pass the folder on to the nodes in `to`, after both have joined the log. */
-    async passOn(at: number, to: readonly number[]) {
-      replicas.push(...[at, ...to].map((index) => IDS[index]!))
-      const body = { controller: IDS[0], description: { run: 'true', stage: { snapshot } }, inputs: [] }
+    /** Returns the submission of a job that may run only `where`. */
+    submission(where: string) {
+      const body = { controller: IDS[0], description: { run: 'true', where, stage: { snapshot } }, inputs: [] }
       const empty = new Uint8Array()
       const statement = { action: SUBMIT_ACTION, body, atMs: 0, nonce: empty }
-      const signed = { statement, signer: IDS[0], certificate: empty, signature: empty }
-      await services[at]!.keepAgain(
-        signed as never,
-        to.map((index) => IDS[index]!),
-      )
+      return { statement, signer: IDS[0], certificate: empty, signature: empty } as never
+    },
+    async passOn(statement: never, at: number, to: number) {
+      const shipment = await services[at]!.keep(verifyJob({ statement }, { check, crypto: runtime.crypto }))
+      await shipment.sendTo(IDS[to]!)
     },
     async stage(at: number, controller = 0, part?: SnapshotPart) {
-      const order = { owner: 'owner', jobId: 'job', controller: IDS[controller] } as never
+      const order = { owner: 'owner', jobId: 'job', keepers: [IDS[controller]] } as never
       using _folder = await services[at]!.open(order, snapshot, {
         signal: new AbortController().signal,
         onProgress() {},
@@ -190,13 +206,26 @@ test('each node sends a folder once, compressed, while it is still being uploade
   expect(grid.sentMib()).toEqual([3, 3, 3, 3, 0])
 })
 
-test('a new replica fetches a folder from the others and passes it on, but other nodes may not read it', async () => {
-  const grid = await start(2, { isQueued: true }, { a: 'small' })
-  await grid.send()
-  await grid.passOn(2, [3])
-  expect(await grid.holders()).toEqual([0, 1, 2, 3])
-  const read = grid.ask(4, 3, '/jobs/job/folder', { method: 'POST', body: '{"chunks":[]}' })
-  await expect(read).rejects.toMatchObject({ code: 'DENIED' })
+test('a folder without a description stays on its node, and then goes only where its job may run', async () => {
+  const grid = await start(3, {}, { a: 'small' })
+  await grid.send(null)
+  expect(grid.requests).toEqual([])
+  const statement = grid.submission('Index >= 3')
+  await grid.passOn(statement, 0, 3)
+  await grid.passOn(statement, 3, 4)
+  await expect(grid.passOn(statement, 3, 1)).rejects.toMatchObject({ code: 'DENIED' })
+  expect(await grid.holders()).toEqual([0, 3, 4])
+})
+
+test('a replica that may not read a folder cannot open it with a ticket of its own', async () => {
+  const grid = await start(3, {}, { a: 'small' })
+  await grid.send(null)
+  const body = encode({ statement: encode(grid.submission('false')), chunks: [], chain: { ticket: 't', relays: [] } })
+  await (await grid.ask(1, 0, '/folders/offer', { method: 'POST', body: body as never })).text()
+  const read = JSON.stringify({ ticket: 't', sha256: grid.name.sha256, chunks: [sha256Of('small')] })
+  await expect(grid.ask(1, 0, '/folders/read', { method: 'POST', body: read })).rejects.toMatchObject({
+    code: 'DENIED',
+  })
 })
 
 test('a small folder takes one request for each replica', async () => {
@@ -206,36 +235,36 @@ test('a small folder takes one request for each replica', async () => {
 })
 
 test.each(['dies', 'lies', 'sleeps'] as const)('the chain goes around a node that %s', async (fault) => {
-  const grid = await start(4, { fault })
+  const grid = await start(5, { fault })
   await grid.send()
-  expect((await grid.holders()).length).toBeGreaterThan(2)
-  await expect.poll(grid.holders, SOON).toEqual(fault === 'sleeps' ? [0, 2, 3] : [0, 1, 2, 3])
+  expect((await grid.holders()).length).toBeGreaterThan(1)
+  await expect.poll(grid.holders, SOON).toEqual(fault === 'sleeps' ? [0, 2, 3, 4] : [0, 1, 2, 3, 4])
   expect(grid.sentMib()[2]).toBe(3)
   expect(grid.requests).toContain('1/folders/offer')
 })
 
 test.each<[string, Trait, number[]]>([
-  ['a majority of servers', { kind: 'always', worker: 1 }, [0, 1]],
-  ['the majority that includes its worker', { kind: 'always', worker: 2 }, [0, 2]],
-  ['a majority and its worker', { kind: 'always', worker: 4 }, [0, 1, 4]],
-  ['all replicas if one may sleep', { kind: 'sometimes', worker: 2 }, [0, 1, 2]],
+  ['two servers', { kind: 'always', worker: 1 }, [0, 1]],
+  ['two servers, of which one is its worker', { kind: 'always', worker: 2 }, [0, 2]],
+  ['a worker in place of a replica', { kind: 'always', worker: 4 }, [0, 4]],
+  ['three servers if a replica may sleep', { kind: 'sometimes', worker: 2 }, [0, 2, 3]],
   ['another server if the chosen one stalls', { kind: 'always', worker: 1, fault: 'sleeps' }, [0, 2]],
 ])('a large folder is stored on %s', { timeout: 30_000 }, async (_, trait, holders) => {
   const grid = await start(3, trait, { a: noise(MIB).toString('hex').repeat(8) })
   await grid.send({})
-  await grid.send()
+  await grid.send({})
   await expect.poll(grid.holders, SOON).toEqual(holders)
   expect(grid.requests.includes('2/folders/offer')).toBe(holders.includes(2))
 })
 
-test('a folder is accepted when the leader of the log is lost and replaced', async () => {
-  const grid = await start(3, { fault: 'is a lost leader' }, { a: 'small' })
+test('another node takes the place of one that is down', async () => {
+  const grid = await start(2, { fault: 'is down' }, { a: 'small' })
   await grid.send()
   expect(await grid.holders()).toEqual([0, 2])
 })
 
 test('a worker names the machine that it must wait for, if no other has the folder', async () => {
-  const grid = await start(1, { fault: 'is a lost leader' }, { a: 'small' })
+  const grid = await start(1, { fault: 'is down' }, { a: 'small' })
   await expect(grid.stage(2, 1)).rejects.toMatchObject({
     activity: `waiting for ${IDS[1]} to come back with the job's folder`,
   })
@@ -263,7 +292,7 @@ test.each<[string, Trait, object, number[]]>([
   expect(grid.stores()[1]!.has(grid.name, grid.name.sha256)).toBe(holders.includes(1))
 })
 
-test('only a replica hands out tickets, and a ticket opens only its snapshot', async () => {
+test('only the submit node hands out tickets, and a ticket opens only its snapshot', async () => {
   const { ask, sign, send, name, stores } = await start(2, {}, { a: 'listed' })
   await send()
   await stores()[1]!.write(name, [Buffer.from('other')])

@@ -8,7 +8,8 @@ import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
 import { unitNotFound } from '../../../../aem/execution/unit.ts'
 import { SECRETS_INPUT, type JobState, type UnitOrder } from '../../../../aem/protocol/index.ts'
 import { DiskCipher } from '../../../../aem/secrets/index.ts'
-import { JobSecretSweep, UnitSecretSweep } from '../../../../aem/service/staging/index.ts'
+import { InputSweep } from '../../../../aem/service/keepers/index.ts'
+import { UnitSecretSweep } from '../../../../aem/service/staging/index.ts'
 import { openDatabase, openUnitStore } from '../../../../aem/store/index.ts'
 import { NONCE_BYTES, RoostError, type ErrorCode } from '../../../../overlay/index.ts'
 import { orderFor, temporaryDirectory } from '../../execution/fixture.ts'
@@ -26,6 +27,8 @@ interface Knowledge {
   logged?: JobState
   /** The controller's answer, or the error of asking for it. */
   answer?: JobState | ErrorCode
+  keepers?: string[]
+  isAnyNodeDown?: boolean
 }
 
 /** Returns a node that stored a job's inputs before its last restart. */
@@ -35,8 +38,12 @@ async function replica(known: Knowledge) {
     files.write(JOB, INPUTS, new Map(INPUTS.map(({ name }) => [name, Buffer.from(name)])))
   await write(new InputFiles(root, cipher))
   const [inputs, clock] = [new InputFiles(root, cipher), { nowMs: 0, wallMs: Date.now() }]
-  const jobIn = (state: JobState | undefined) => state && { state, inputs: INPUTS }
-  const sweep = new JobSecretSweep({
+  const jobIn = (state: JobState | undefined) => state && { state, inputs: INPUTS, controller: 'origin' }
+  const sweep = new InputSweep({
+    self: 'self',
+    pins: async () => new Map(),
+    replicates: () => (known.controlled ?? known.logged) !== undefined,
+    isAnyNodeDown: () => known.isAnyNodeDown === true,
     inputs,
     clock,
     controlled: () => jobIn(known.controlled),
@@ -44,7 +51,7 @@ async function replica(known: Knowledge) {
     async look() {
       const { answer = 'PEER_UNREACHABLE' } = known
       if (/^[A-Z]/.test(answer)) throw new RoostError(answer as ErrorCode, 'no answer')
-      return { state: answer as JobState }
+      return { state: answer as JobState, controller: 'origin', keepers: known.keepers }
     },
   })
   const namesAfter = async (delayMs: number): Promise<string[]> => {
@@ -53,16 +60,14 @@ async function replica(known: Knowledge) {
     await sweep.run(fail)
     return INPUTS.filter(({ sha256 }) => existsSync(join(root, JOB, sha256))).map(({ name }) => name)
   }
-  return { namesAfter, writeAgain: () => write(inputs) }
+  return { namesAfter, sweep, writeAgain: () => sweep.whileStoring({ id: JOB, inputs: INPUTS }, () => write(inputs)) }
 }
 
 test.each<[string, Knowledge, number]>([
   ['its controller', { controlled: 'done' }, 0],
   ['a replica', { logged: 'failed', answer: 'failed' }, 0],
   ['a replica that reaches no controller', { logged: 'cancelled' }, 0],
-  ['a former replica', { answer: 'done' }, 20_000],
   ['a replica whose log no longer grows', { logged: 'running', answer: 'done' }, HOUR_MS],
-  ['a node that finds it nowhere for a day', { answer: 'JOB_NOT_FOUND' }, 25 * HOUR_MS],
 ])('an ended job loses only its secrets on %s, even if a late copy arrives', async (_, known, delayMs) => {
   const { namesAfter, writeAgain } = await replica(known)
   for (let count = 0; count < 2; count++) {
@@ -74,6 +79,19 @@ test.each<[string, Knowledge, number]>([
 })
 
 test.each<[string, Knowledge, number]>([
+  ['has ended', { answer: 'done' }, 20_000],
+  ['has other keepers now', { answer: 'queued', keepers: ['other'] }, HOUR_MS],
+  ['is found nowhere for a day', { answer: 'JOB_NOT_FOUND' }, 25 * HOUR_MS],
+])('a node without the log deletes all inputs of a job that %s', async (_, known, delayMs) => {
+  const { namesAfter, sweep } = await replica(known)
+  await namesAfter(0)
+  expect(sweep.isNeeded(JOB)).toBe(true)
+  expect([await namesAfter(delayMs), sweep.isNeeded(JOB)]).toEqual([[], false])
+})
+
+test.each<[string, Knowledge, number]>([
+  ['may be about to name this node as a keeper', { answer: 'queued', keepers: ['other'] }, 60_000],
+  ['may be known to a machine that is down', { answer: 'JOB_NOT_FOUND', isAnyNodeDown: true }, 99 * HOUR_MS],
   ['is queued again', { controlled: 'queued', logged: 'done' }, 99 * HOUR_MS],
   ['ended only in an append that its leader saw fail', { logged: 'cancelled', answer: 'running' }, 99 * HOUR_MS],
   ['is in a log that no other node answers for', { logged: 'held', answer: 'JOB_NOT_FOUND' }, 99 * HOUR_MS],
@@ -85,6 +103,14 @@ test.each<[string, Knowledge, number]>([
   expect(await namesAfter(delayMs)).toEqual([SECRETS_INPUT, 'plain'])
   known.controlled = 'done'
   expect(await namesAfter(0)).toEqual(['plain'])
+})
+
+test('a node without the log deletes the secrets of a long job within a minute of its end', async () => {
+  const known: Knowledge = { answer: 'running' }
+  const { namesAfter } = await replica(known)
+  for (let count = 0; count < 3; count++) await namesAfter(HOUR_MS)
+  known.answer = 'done'
+  expect(await namesAfter(60_000)).toEqual([])
 })
 
 test.each([false, true])(

@@ -1,0 +1,28 @@
+import type { PeerId, PlacementPolicy, Plain } from '../../../overlay/index.ts'
+import type { JobId } from '../base/index.ts'
+import type { JobView } from '../model/index.ts'
+
+/** Lets a controller move its jobs' data between nodes, without seeing it. */
+export interface KeepersPort {
+  /** Decides who may run what on which node, and so read it. It ignores cordons, which only delay a job. */
+  readonly policy: PlacementPolicy | undefined
+  /** Returns whether a node has been down for so long that a replica on it would be replaced. */
+  isOverdue(node: PeerId): boolean
+  /** Asks a node to check that it has all of the data, and to pass it on. Rejects if either node fails or refuses. */
+  copy(order: CopyOrder): Promise<CopyState>
+  /** Gives this node and another replica of a job's log the job's checkpoint archives. */
+  readonly copyCheckpoints: (job: JobView, to: PeerId) => Promise<void>
+}
+
+export interface CopyOrder {
+  readonly jobId: JobId
+  /** The signed submission and the latest signed update, from which both nodes derive who may read the data. */
+  readonly statement: NonNullable<Plain>
+  readonly update?: NonNullable<Plain> | undefined
+  readonly from: PeerId
+  /** If absent, `from` only checks its own copy. */
+  readonly to?: PeerId | undefined
+}
+
+/** `stored` means verified and synced. While the sender is `copying`, ask it again. If it is `lacking`, it is no keeper. */
+export type CopyState = 'stored' | 'copying' | 'lacking'

@@ -1,0 +1,6 @@
+export { InputKeeper } from './input-keeper.ts'
+export { InputSweep } from './input-sweep.ts'
+export { KeptJobs } from './kept-jobs.ts'
+export { KeeperChoice, type Shipment } from './keeper-choice.ts'
+export { OnlyCopies } from './only-copies.ts'
+export { updateHeaders, updateIn, verifyJob, type SignedJob } from './signed-job.ts'
