@@ -442,3 +442,22 @@ export {
   type PrivateJob,
   type Standing,
 } from './custody/index.ts'
+export { awaitsFetch, EXPIRY_NOTICE_MS, type Remainder, type ResultKeeper, type ResultStatus } from './custody/index.ts'
+export {
+  countUnits,
+  differenceOf,
+  extendChain,
+  hasNoUnits,
+  hasUnit,
+  isChainTo,
+  RECEIPT_CONTEXT,
+  receiptChain,
+  RECEIPTS_COUNT_MAX,
+  unitIdsIn,
+  unitSetOf,
+  type ReceiptChain,
+  type UnitSet,
+} from './model/index.ts'
+export type { KeptResults, Lot, ResultStore } from './ports/index.ts'
+export { upToEnd } from './model/index.ts'
+export { UNIT_SET_COUNT_MAX } from './model/index.ts'

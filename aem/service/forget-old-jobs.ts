@@ -1,5 +1,5 @@
 import type { Log } from '../../overlay/contract/index.ts'
-import type { JobId, JobStore, JobView } from '../protocol/index.ts'
+import { awaitsFetch, upToEnd, viewOf, type JobId, type JobStore, type JobView } from '../protocol/index.ts'
 import { expired, JOB_RETENTION, type Ended } from '../store/index.ts'
 
 type WrittenBody = { readonly description?: Pick<JobView['description'], 'parent'> }
@@ -15,7 +15,7 @@ export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: n
   for (const jobId of await jobs.list()) {
     try {
       const events = await jobs.read(jobId, 1)
-      const [first, last] = [events[0], events.at(-1)]
+      const [first, last] = [events[0], upToEnd(events).at(-1)]
       if (first?.type === 'submitted')
         parents.set(jobId, (first.body as WrittenBody | undefined)?.description?.parent?.job)
       if (last?.type === 'ended') ended.push({ id: jobId, endedAtMs: last.atMs })
@@ -28,14 +28,18 @@ export async function forgetOldJobs(jobs: JobStore, { wallMs, log }: { wallMs: n
   const rootOf = (id: JobId): JobId => parents.get(id) ?? id
   const growing = new Set([...unfinished].map(rootOf))
   const removable = ended.filter(({ id }) => !growing.has(rootOf(id)))
+  const remove = async (jobId: JobId): Promise<void> => {
+    if (!awaitsFetch(viewOf(await jobs.read(jobId, 1))?.results, wallMs)) await jobs.remove(jobId)
+  }
   const removals = expired(removable, JOB_RETENTION, wallMs).map((jobId) =>
-    jobs.remove(jobId).catch((error: unknown) => log.warn({ job: jobId, error }, 'failed to remove expired job')),
+    remove(jobId).catch((error: unknown) => log.warn({ job: jobId, error }, 'failed to remove expired job')),
   )
   await Promise.all(removals)
 }
 
-/** Returns the finished jobs that exceed the controller's retention limits. */
+/** Returns the finished jobs that exceed the controller's retention limits. A job stays while its files await a fetch. */
 export function expiredJobs(jobs: readonly JobView[], wallMs: number): readonly JobId[] {
   const ended = jobs.map(({ id, endedAtMs = 0 }) => ({ id, endedAtMs }))
-  return expired(ended, JOB_RETENTION, wallMs)
+  const awaiting = new Set(jobs.flatMap(({ id, results }) => (awaitsFetch(results, wallMs) ? id : [])))
+  return expired(ended, JOB_RETENTION, wallMs).filter((id) => !awaiting.has(id))
 }

@@ -7,6 +7,7 @@ import {
   type JobEvent,
   type JobId,
   type JobStore,
+  upToEnd,
 } from '../protocol/index.ts'
 import { storeError, type Database, type Write } from './database.ts'
 
@@ -65,7 +66,7 @@ export class DiskArchive implements JobArchive {
    * this resolves. Throws `BUSY` if too many logs are pending. After a disk error, it is retried with a later write.
    */
   async put(jobId: JobId, log: readonly JobEvent[]): Promise<void> {
-    if (log.at(-1)?.type !== 'ended') return
+    if (upToEnd(log).at(-1)?.type !== 'ended') return
     if (this.#waiting.size >= WAITING_COUNT_MAX)
       throw new RoostError('BUSY', 'too many jobs are waiting to be archived')
     this.#waiting.set(jobId, log)
@@ -140,7 +141,7 @@ export class DiskArchive implements JobArchive {
     const value = encode(log)
     this.#bytesSinceTrim += value.length
     // The end time may come from another node's clock, so cap it at the local time.
-    const endMs = Math.min(log.at(-1)!.atMs, this.#options.wallMs())
+    const endMs = Math.min(upToEnd(log).at(-1)!.atMs, this.#options.wallMs())
     this.#lastEndMs = Math.max(this.#lastEndMs, endMs)
     const key = keyIn(log)
     const writes: Write[] = [

@@ -4,6 +4,7 @@ import { shape } from '../../overlay/index.ts'
 import { refuseEarlierReleases } from './001-refuse-earlier-releases.ts'
 import { keepGpusVisible } from './002-keep-gpus-visible.ts'
 import { sharePublishedRows } from './003-share-published-rows.ts'
+import { dropOnlyCopyMarks } from './004-drop-only-copy-marks.ts'
 
 /**
  * Changes the files of a locked data directory, which may be empty. It must have the same result if it is killed at any
@@ -12,7 +13,12 @@ import { sharePublishedRows } from './003-share-published-rows.ts'
 export type Migration = (dataDir: string) => Promise<void> | void
 
 /** A directory's layout is the number of these that it has had. Only append to this list. */
-export const MIGRATIONS: readonly Migration[] = [refuseEarlierReleases, keepGpusVisible, sharePublishedRows]
+export const MIGRATIONS: readonly Migration[] = [
+  refuseEarlierReleases,
+  keepGpusVisible,
+  sharePublishedRows,
+  dropOnlyCopyMarks,
+]
 
 /** Throws `STORE_FAILED` if a newer release has used the directory. It changes nothing. */
 export function requireKnownLayout(dataDir: string): void {

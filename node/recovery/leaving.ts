@@ -30,13 +30,10 @@ export class Leaving {
     // Counted first, so that the results of a unit that ends meanwhile are not missed.
     const runningCount = evacuation?.unitsCount() ?? 0
     const report = { ...(await retirement.status()), runningCount }
-    const {
-      pendingCount = 0,
-      losses = [],
-      orphans = [],
-    } = (await evacuation?.moveResults({ isDryRun: report.state === 'active' })) ?? {}
+    const { pendingCount = 0, losses = [] } =
+      (await evacuation?.moveResults({ isDryRun: report.state === 'active' })) ?? {}
     if (pendingCount > 0) report.moving.push(`the results of finished units: ${pendingCount}`)
-    report.obstacles.push(...losses, ...orphans)
+    report.obstacles.push(...losses)
     return report
   }
 

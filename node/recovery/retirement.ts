@@ -149,8 +149,6 @@ export class Retirement {
     if (results) {
       if (results.pendingCount > 0) report.moving.push(`the results of finished units: ${results.pendingCount}`)
       report.obstacles.push(...results.losses)
-      // As an obstacle, this would need --force, which waits for nothing else to move.
-      report.warnings.push(...results.orphans.map((text) => `${name}: ${text}`))
     } else if (!this.#isOwn)
       report.warnings.push(
         `job output is not moved; what ${name} stores stays available only if another machine has a copy`,

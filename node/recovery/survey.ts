@@ -64,7 +64,7 @@ const nodeReportShape = shape.record({
   /** The number of running units. Only the node that is about to leave reports it. */
   runningCount: shape.optional(shape.integer()),
   /** What that node has yet to do about job results, if it was asked. */
-  results: shape.optional(shape.record({ pendingCount: shape.integer(), losses: texts, orphans: texts })),
+  results: shape.optional(shape.record({ pendingCount: shape.integer(), losses: texts })),
   /** The results that a revocation would lose, if the node was asked. */
   onlyResults: shape.optional(texts),
 })
@@ -111,8 +111,8 @@ async function moveResults(
   workload: Workload | undefined,
   options: { readonly isDryRun: boolean },
 ): Promise<NodeReport['results']> {
-  const { pendingCount = 0, losses = [], orphans = [] } = (await workload?.evacuation?.moveResults(options)) ?? {}
-  return { pendingCount, losses: losses.map((loss) => loss.slice(0, TEXT_CHARS_MAX)), orphans }
+  const { pendingCount = 0, losses = [] } = (await workload?.evacuation?.moveResults(options)) ?? {}
+  return { pendingCount, losses: losses.map((loss) => loss.slice(0, TEXT_CHARS_MAX)) }
 }
 
 async function countRunning(nodes: Nodes, self: PeerId): Promise<number | undefined> {

@@ -53,6 +53,4 @@ export interface MovedResults {
   readonly pendingCount: number
   /** Describes the results that cannot be copied. */
   readonly losses: readonly string[]
-  /** Describes the backups that are held for machines that have left, and cannot be copied. */
-  readonly orphans?: readonly string[]
 }

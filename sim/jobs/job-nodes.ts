@@ -28,6 +28,7 @@ import { MachineGroups, SILENT, type GroupDirectory, type MachineGroupsParts } f
 import type { KnownNodes } from '../oracle/index.ts'
 import { copyWork } from './checkpoints.ts'
 import { KeptInputs } from './kept-inputs.ts'
+import { SimulatedResults, type ResultBugs } from './results.ts'
 import { SubmitNode } from './submit-node.ts'
 import { Machine, type MachineBugs, type Process } from './machine.ts'
 import type { JobsGrid } from './invariants.ts'
@@ -80,9 +81,15 @@ export class JobNodes implements JobsGrid {
   readonly acknowledged = new Map<JobId, PeerId>()
   readonly keys = new Map<JobId, string>()
   readonly feeds = new Map<JobId, readonly JobEvent[]>()
+  /** Is called once for each job that ends. */
+  onEnded: ((view: JobView) => void) | undefined
   /** The first internal error, if any. */
   internalError: string | undefined
   readonly inputs = new KeptInputs()
+  readonly results: SimulatedResults | undefined
+  /** The nodes that the roster shows as leaving, and as removed. */
+  readonly leaving = new Set<PeerId>()
+  readonly removed = new Set<PeerId>()
   readonly submitNodes = new Map<PeerId, SubmitNode>()
   readonly #simulation: Simulation
   readonly #bugs: MachineBugs
@@ -96,7 +103,10 @@ export class JobNodes implements JobsGrid {
   #crypto: Crypto | undefined
   #nonce = 0
 
-  constructor(simulation: Simulation, bugs: MachineBugs = {}) {
+  /** With `hasResults`, every unit leaves results, whose custody is simulated too. */
+  constructor(simulation: Simulation, bugs: MachineBugs & ResultBugs = {}, { hasResults = false } = {}) {
+    const grid = { services: this.services, reaches: (from: PeerId, to: PeerId) => this.#reaches(from, to) }
+    this.results = hasResults ? new SimulatedResults(grid, bugs) : undefined
     this.#bugs = bugs
     this.#simulation = simulation
   }
@@ -134,6 +144,7 @@ export class JobNodes implements JobsGrid {
       ...PLAIN_WORKER,
       ...parts,
       ...terms,
+      ...this.results?.portsFor(env),
       capacity: { cores, memoryBytes: MEMORY_BYTES },
       observe: (from, request, reply) => {
         machine.observe(from, request, reply)
@@ -150,9 +161,10 @@ export class JobNodes implements JobsGrid {
       ...(allNodes && { allNodes }),
       jobs: localJobs.isClosed ? undefined : localJobs,
       interimJobs: () => localJobs.resumeInterim(),
+      isNodeLeaving: (node) => this.leaving.has(node) || groups.recovery.retiring.has(node),
+      isNodeRemoved: (node) => this.removed.has(node),
       keeps: (jobId) => logGroups.keeps(jobId),
       replicasOf: (origin) => logGroups.replicasOf(origin),
-      isNodeLeaving: (node) => groups.recovery.retiring.has(node),
       keepers: {
         policy: undefined,
         isOverdue: (node) => logGroups.isOverdue(node),
@@ -161,6 +173,7 @@ export class JobNodes implements JobsGrid {
       },
       onJobEvent: (event, view) => {
         this.internalError ??= this.inputs.faultIn(event, view)
+        if (isFinal(view.state) && !this.#endings.has(view.id)) this.onEnded?.(view)
         if (isFinal(view.state)) this.#endings.set(view.id, view)
         this.#submitNodeAt(view.controller).noteWritten(self, logGroups.replicasOf(view.controller))
       },

@@ -23,6 +23,8 @@ export const UNRESTRICTED_GRID = {
 export const PLAIN_WORKER = {
   publisher: undefined,
   keepResults: undefined,
+  releaseResults: undefined,
+  results: undefined,
   secureResults: undefined,
   gpus: undefined,
   isCluster: false,

@@ -2,7 +2,7 @@
 import type { GivenSettings } from '../settings.ts'
 import type { Scenario } from './scenario.ts'
 
-const SHARED_DIRECTORY =
+export const SHARED_DIRECTORY =
   'Replica groups are found in a table that is always complete and current, instead of the DHT; the scenario directory measures that.'
 const SMALL_DATA = 'Files are small, so copying them takes almost no time.'
 

@@ -935,6 +935,14 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'aem-1-reply', parse: jobWire.parseReply, examples: jobReply },
   { name: 'job-events-1', parse: parseJobEvent, examples: jobEvent },
   { name: 'job-events-2', parse: parseJobEvent, examples: { eligible: { ...base, type: 'eligible' } } },
+  {
+    name: 'job-events-7',
+    parse: parseJobEvent,
+    examples: {
+      custody: { ...base, type: 'custody', worker: peer, node: other, units: { '1.0': [1, 4] }, untilMs: base.atMs },
+      fetched: { ...base, type: 'fetched' },
+    },
+  },
   { name: 'unit-events-1', parse: parseUnitEvent, examples: unitEvent },
   ...fleetProtocols,
   ...storageProtocols,

@@ -8,6 +8,7 @@ import { migrateDataDirectory, MIGRATIONS } from '../../migrations/data/runner.t
 import { requireStartable } from '../../node/data/index.ts'
 
 const PUBLISHED = 'plugins/monitor/sql/published.sqlite'
+const [BACKUP, MARK] = ['plugins/aem/backups/node/unit-6-9-00', 'plugins/aem/backups/node/unit-1.only']
 
 function directoryWith(files: Record<string, string>): string {
   const directory = mkdtempSync(join(tmpdir(), 'roost-migration-'))
@@ -21,7 +22,12 @@ function directoryWith(files: Record<string, string>): string {
 
 /** Returns a directory that needs every migration. */
 function oldDirectory(): string {
-  const directory = directoryWith({ 'plugins/aem/database/CURRENT': '', [PUBLISHED]: '' })
+  const directory = directoryWith({
+    'plugins/aem/database/CURRENT': '',
+    [PUBLISHED]: '',
+    [BACKUP]: 'result',
+    [MARK]: '',
+  })
   using database = new DatabaseSync(join(directory, PUBLISHED))
   database.exec(`
     CREATE TABLE batches (id); INSERT INTO batches VALUES (1);
@@ -34,6 +40,12 @@ function contentsOf(directory: string): Record<string, string> {
   const files = globSync('**', { cwd: directory }).filter((name) => statSync(join(directory, name)).isFile())
   return Object.fromEntries(files.map((name) => [name, readFileSync(join(directory, name), 'hex')]))
 }
+
+test('keeps a backup of results, and removes its mark', async () => {
+  const directory = oldDirectory()
+  await migrateDataDirectory(directory)
+  expect([BACKUP, MARK].map((name) => existsSync(join(directory, name)))).toEqual([true, false])
+})
 
 test('keeps the GPUs of release 0.1 visible, and the rows of format 1 shared', async () => {
   const directory = oldDirectory()

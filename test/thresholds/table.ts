@@ -1,4 +1,4 @@
-import { resultSettingsOf } from '../../aem/service/results/settings.ts'
+import { PROMPT_BYTES_MAX } from '../../aem/service/results/own-results.ts'
 import { REPLICA_DEFAULTS } from '../../overlay/replica/model/options.ts'
 import { BLOCK_EXTENTS_COUNT } from '../../xfs/protocol/catalog/rows.ts'
 import { OBJECT_BYTES_MAX } from '../../xfs/protocol/objects.ts'
@@ -16,7 +16,6 @@ export type Threshold =
   /** The milliseconds for which a daemon is away. */
   | readonly [Limit, 'outage', ...OutagePath[]]
 
-const { backupBytes } = resultSettingsOf({ config: {} })
 /** A low estimate of what creating a file adds to a catalog's log. */
 const FILE_WEIGHT = 512
 
@@ -51,8 +50,8 @@ export const THRESHOLDS: readonly Threshold[] = [
   ['aem/service/results/backup-store.ts BATCH_BYTES_MAX', 'total', 'backup'],
   ['aem/service/results/backup-store.ts BACKUP_SYNCS_COUNT_MAX', 'count', 'array'],
   ['aem/service/results/backup-receiver.ts UNSYNCED_BYTES_MAX', 'total', 'results'],
-  [['resultBackup', backupBytes], 'total', 'results', 'chain', 'output'],
-  [["a log's share of resultBackup", backupBytes / 4], 'total', 'output', 'backup'],
+  ['aem/service/results/own-results.ts PROMPT_BYTES_MAX', 'total', 'results', 'chain', 'output'],
+  [["a log's share of the first backup", PROMPT_BYTES_MAX / 4], 'total', 'output', 'backup'],
   ['aem/execution/results/unit-log.ts SEARCH_BYTES_MAX', 'total', 'batch'],
   ['aem/data/results/journal-file.ts UNSAVED_COUNT_MAX', 'count', 'results'],
   ['aem/data/results/listing.ts FILES_PER_REQUEST_MAX', 'count', 'results', 'chain', 'backup'],

@@ -29,7 +29,7 @@ import { currentResultsOf, warnOfOldFiles, type CurrentResults } from './repeate
 import { FetchReport, filesText } from './report.ts'
 import { folderPath, isSubmitDirectory, requireSameBranch, uploadFor } from './submit-directory.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
-import { resultSource } from './source.ts'
+import { reportFetched, resultSource } from './source.ts'
 import { staleItemsError } from './stale-items.ts'
 
 interface FetchOptions extends Partial<Pick<CurrentResults, 'repeatedElements'>> {
@@ -80,6 +80,7 @@ export async function bringBack(
     if (plan.isArray && plan.after?.length) report.fail(await staleItemsError(context, plan.id))
     if (checksOutput) await warnOfScriptErrors(context, plan)
     report.throwIfIncomplete()
+    if (!folder && outputs.length > 0) await reportFetched(context, plan)
     return { isComplete: true, report: report.toJSON() }
   } catch (thrown) {
     const { code, message, hint } = asRoostError(thrown)
@@ -100,6 +101,7 @@ export async function fetchFolder(
   const fetchCurrent = async (run: ResultPlan, merge: boolean | undefined): Promise<void> => {
     const { plan: current, repeatedElements } = await currentResultsOf(context, run)
     await fetchResults(context, current, { ...options, merge, repeatedElements }, report)
+    if (report.isComplete) await reportFetched(context, run)
   }
   if (!options.force) requireSameBranch(context, plan, options.to)
   for (const id of parentsOf(plan)) {

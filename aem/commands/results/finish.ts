@@ -68,10 +68,8 @@ export async function finishJob(context: CommandContext, id: string, { stage }: 
   const { state, exitCode, reason } = ended
   warnOfLikelyCauses(context, id, state)
   if (state !== 'done') context.output.progress(`job ${id} ${state}: ${inLocalTime(reason)}`)
-  const [back] = await Promise.all([
-    fetches ? bringBack(context, id, { checksOutput: true }) : undefined,
-    awaitBackups(context, id),
-  ])
+  const back = fetches ? await bringBack(context, id, { checksOutput: true }) : undefined
+  if (!back?.isComplete) await awaitBackups(context, id)
   return {
     status: exitCode || Number(back?.isComplete === false),
     report: { state, exitCode, reason, ...back?.report },

@@ -20,7 +20,7 @@ import { findPlan } from './plan.ts'
 import { FetchReport, filesText, unitFields } from './report.ts'
 import { fetchScratch, listScratch, resultPathOf } from './scratch.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
-import { resultSource } from './source.ts'
+import { reportFetched, resultSource } from './source.ts'
 import { staleItemsError } from './stale-items.ts'
 import { folderPath } from './submit-directory.ts'
 import { warnOfUnfetched } from './unfetched.ts'
@@ -103,6 +103,7 @@ export async function get(
     if (missingCount === undefined) await warnOfUnfetched(context, id, { hasAll: options.all === true })
   if (isWhole && plan.isArray && plan.after?.length) report.fail(await staleItemsError(context, plan.id))
   report.throwIfIncomplete()
+  for (const run of isWhole && !isFolder ? runs : []) await reportFetched(context, run)
   for (const { id } of runs.filter(({ hasEnded }) => !hasEnded))
     context.output.progress(`job ${shortId(id)} has not ended, so its results may be incomplete`, 'warning')
   if (report.files.length === 0 && !plan.folder?.isShared) await explainNoFiles(context, plan, selection)

@@ -142,6 +142,10 @@ export class FetchReport {
     this.#error ??= error
   }
 
+  get isComplete(): boolean {
+    return this.#error === undefined
+  }
+
   throwIfIncomplete(data: Readonly<Record<string, Plain>> = { skipped: [], ...this.toJSON() }): void {
     const error = this.#error
     if (error) throw new RoostError(error.code, error.message, { ...error, cause: error, data })

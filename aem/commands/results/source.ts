@@ -1,7 +1,20 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import type { ListLine, ResultSource } from '../../data/results/index.ts'
-import { chunksOf, linesOf, readingHeaders } from '../../client/index.ts'
+import { isJobId } from '../../protocol/index.ts'
+import type { ResultPlan } from '../../service/index.ts'
+import { chunksOf, linesOf, readingHeaders, requestJson } from '../../client/index.ts'
 import { resumingReads } from './resumed-files.ts'
+
+/** Tells the grid that the user has an ended job's results, which then need no second holder and no notice of expiry. */
+export async function reportFetched(
+  context: CommandContext,
+  { id, hasEnded, missingCount }: ResultPlan,
+): Promise<void> {
+  if (!hasEnded || missingCount !== undefined || !isJobId(id)) return
+  const init = { method: 'POST', headers: await readingHeaders(context, id) }
+  // Results that do not count as fetched are only kept more carefully.
+  await requestJson(context, `/jobs/${id}/results/fetched`, init).catch(() => {})
+}
 
 /** Reads a job's results through the daemon. */
 export function resultSource(context: CommandContext, id: string): ResultSource {

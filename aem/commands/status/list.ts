@@ -14,6 +14,7 @@ import {
 } from '../../client/index.ts'
 import { inLocalTime, durationFlagMs, agoText, durationText, loadGrids } from '../../../lib/terminal/index.ts'
 import { jobQueryOf, type JobFilters } from '../job-filters.ts'
+import { expiryNotice, riskText } from './result-status.ts'
 import { Screen } from './screen.ts'
 import { forViewing } from '../arguments.ts'
 
@@ -91,6 +92,7 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], names: Na
       node: nodeText(job, names),
       start: startText(job),
       user: names.members.short(job.owner),
+      results: riskText(job.results),
       parent: job.parent ? shortId(job.parent) : '',
       reason: inLocalTime(reasonText(job)),
     })),
@@ -106,6 +108,7 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], names: Na
       ...(names.members.count > 1 ? ['user'] : []),
       ...(jobs.some(({ parent }) => parent) ? ['parent'] : []),
       'node',
+      ...(jobs.some(({ results }) => riskText(results)) ? ['results'] : []),
       'reason',
     ],
   )
@@ -139,5 +142,7 @@ function emptyText({ all, state, node }: ListOptions): string {
 function showList(context: CommandContext, reply: JobList, names: Names, options: ListOptions): void {
   if (reply.jobs.length === 0) reportEmpty(context, reply, emptyText(options))
   else show(context, reply.jobs, names)
+  const notice = expiryNotice(reply)
+  if (notice !== undefined) context.output.progress(notice, 'warning')
   if (!reply.isWhole) context.output.progress('the list is truncated; showing the newest jobs', 'warning')
 }

@@ -31,6 +31,7 @@ import {
 import { inLocalTime, durationText, printableLine, sizeText, timeText } from '../../../lib/terminal/index.ts'
 import { loadLosses, warnOfLikelyCauses } from '../results/index.ts'
 import { describeEvent } from './events.ts'
+import { resultsText } from './result-status.ts'
 import { Screen } from './screen.ts'
 import { whyJob } from './why.ts'
 
@@ -273,6 +274,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['started', job.startedAtMs === undefined ? undefined : timeText(job.startedAtMs)],
     ['expires', job.expiresAtMs === undefined ? undefined : timeText(job.expiresAtMs)],
     ['ended', job.endedAtMs === undefined ? undefined : timeText(job.endedAtMs)],
+    ['results', job.results && resultsText(job.results, names)],
     ['results of', description?.stage.results?.join(' ')],
     ['uploads', description?.stage.upload?.map(({ name, url }) => `${name} to ${publicUrl(url)}`).join(', ')],
     [

@@ -5,6 +5,7 @@ import type { JobReply, JobRequest } from '../model/index.ts'
 import type { ControllerPorts, JobContext } from '../ports/index.ts'
 import type { UnitHost } from '../worker/index.ts'
 import type { ControllerSet } from './controller-set.ts'
+import type { HostedResults } from './hosted-results.ts'
 
 /** Routes each request of the job protocol to this node's worker or to one of its controllers. */
 export class RequestDispatcher {
@@ -12,6 +13,7 @@ export class RequestDispatcher {
   readonly #ports: ControllerPorts
   readonly #controllers: ControllerSet
   readonly #answersFor: (jobId: JobId) => Promise<boolean>
+  readonly #results: HostedResults
   readonly #ledger: Ledger
 
   constructor(
@@ -19,7 +21,9 @@ export class RequestDispatcher {
     ports: ControllerPorts,
     controllers: ControllerSet,
     answersFor: (jobId: JobId) => Promise<boolean>,
+    results: HostedResults,
   ) {
+    this.#results = results
     this.#context = context
     this.#ports = ports
     this.#controllers = controllers
@@ -35,6 +39,11 @@ export class RequestDispatcher {
     switch (request.type) {
       case 'range-sync':
         return this.#syncRanges(from, request)
+      case 'custody':
+      case 'results-held':
+      case 'results-where':
+      case 'read-submission':
+        return this.#results.answer(from, request)
       case 'range-recall':
         return host.recall(from, request)
       case 'hold':

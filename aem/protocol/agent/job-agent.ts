@@ -52,6 +52,7 @@ import { Refusals, type CapacityReport, type Refusal, type StartEstimate } from 
 import { awaitsFinalCopy, EVICTED, OWNER_REMOVED, startOf, UnitHost } from '../worker/index.ts'
 import { ControllerSet, type HostedController, type Family } from './controller-set.ts'
 import { RequestDispatcher } from './dispatcher.ts'
+import { HostedResults } from './hosted-results.ts'
 import { SubmissionIntake } from './submission-intake.ts'
 
 /** The scheduler on one node: a worker that runs units, and a controller for each origin whose jobs the node leads. */
@@ -61,6 +62,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   #ports: JobPorts | undefined
   #archived = new ArchivedJobs(undefined)
   #dispatcher: RequestDispatcher | undefined
+  #results: HostedResults | undefined
   #intake: SubmissionIntake | undefined
   #host: UnitHost | undefined
   #context: JobContext | undefined
@@ -98,7 +100,9 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       here: (jobId) => this.view(jobId),
       elsewhere: ports.remoteEnd,
     })
-    this.#dispatcher = new RequestDispatcher(context, ports, this.#controllers, (jobId) => this.answersFor(jobId))
+    const jobsHere = { controllers: this.#controllers, archived: this.#archived }
+    const results = (this.#results = new HostedResults(context, ports, worker.results, jobsHere))
+    this.#dispatcher = new RequestDispatcher(context, ports, this.#controllers, (id) => this.answersFor(id), results)
     this.#intake = new SubmissionIntake(env, this.#controllers, this.#archived, {
       ...this.#options,
       quotas: ports.quotas,
@@ -121,6 +125,13 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       for (const controller of this.#controllers.ready()) controller.queue.nodeChanged(env.self)
     })
     own?.controller.lifecycle.resumeAll()
+    results.start()
+  }
+
+  /** The custody of results, both as a holder and for the jobs that this node controls. */
+  get results(): HostedResults {
+    if (!this.#results) throw notReady()
+    return this.#results
   }
 
   /** Starts a controller for an origin from its job log, replacing any earlier one on this node. */

@@ -1,4 +1,4 @@
-import { shape, type Shape } from '../../../overlay/index.ts'
+import { shape, type PeerId, type Shape } from '../../../overlay/index.ts'
 import { publishedTo, REASON_CHARS_MAX, shorten, signalName } from './shapes.ts'
 import { unitUsage, type UnitUsage } from './unit-usage.ts'
 
@@ -77,6 +77,9 @@ export type UnitEnd = {
   readonly usage?: UnitUsage
   /** The streams with no output, which clients need not fetch. */
   readonly empty?: readonly OutputStream[]
+  readonly hasNoFiles?: boolean
+  /** The node that has a backup of the unit's output and files already. */
+  readonly backedUpOn?: PeerId
   readonly warning?: string
 }
 
@@ -91,6 +94,8 @@ export const unitEndFields = {
   exit: unitExit,
   usage: shape.optional(unitUsage),
   empty: shape.optional(shape.list(shape.oneOf(...OUTPUT_STREAMS), OUTPUT_STREAMS.length)),
+  hasNoFiles: shape.optional(shape.boolean),
+  backedUpOn: shape.optional(shape.peerId),
   warning: shape.optional(reason),
 } as const
 

@@ -226,14 +226,15 @@ export class JobTable {
   async forget(jobId: JobId): Promise<void> {
     const view = this.view(jobId)
     if (!view || !this.#mayForget(view)) return
+    const job = this.#jobs.get(jobId)!
     const parent = view.description.parent?.job ?? ''
     const siblings = this.#children.get(parent)
-    siblings?.delete(this.#jobs.get(jobId)!)
+    siblings?.delete(job)
     if (siblings?.size === 0) this.#children.delete(parent)
     this.#jobs.delete(jobId)
     this.#ended.delete(jobId)
     this.#keys.forget(jobId)
-    await this.#ports.jobs.remove(jobId)
+    await job.retire(() => this.#ports.jobs.remove(jobId))
   }
 
   /** A family stays until none of it can submit any more, because each child counts against the limit. */

@@ -174,13 +174,15 @@ function toJobEvent(
   if (unit.state === 'starting' && event.type === 'started') return { type: 'unit-started', ...about }
   if (unit.state !== 'starting' && unit.state !== 'running') return undefined
   if (event.type === 'exited') {
-    const { exit, usage, empty, warning } = event
+    const { exit, usage, empty, hasNoFiles, backedUpOn, warning } = event
     return {
       type: 'unit-exited',
       ...about,
       exit,
       ...(usage && { usage }),
       ...(empty && { empty }),
+      ...(hasNoFiles && { hasNoFiles }),
+      ...(backedUpOn && { backedUpOn }),
       ...(warning && { warning }),
     }
   }

@@ -3,6 +3,7 @@ import { EVENTS_COUNT_MAX, parseElementId, submittedIdOf, type JobId } from '../
 import {
   jobNotFound,
   positionOf,
+  upToEnd,
   viewOf,
   type CheckedStatement,
   type JobEvent,
@@ -55,7 +56,9 @@ export class ArchivedJobs {
 
   /** Returns a page of an archived job's events. */
   async events(jobId: JobId, fromNumber: number): Promise<readonly JobEvent[]> {
-    return (await this.#log(jobId)).filter(({ number }) => number >= fromNumber).slice(0, EVENTS_COUNT_MAX)
+    return upToEnd(await this.#log(jobId))
+      .filter(({ number }) => number >= fromNumber)
+      .slice(0, EVENTS_COUNT_MAX)
   }
 
   async #log(jobId: JobId): Promise<readonly JobEvent[]> {

@@ -2,6 +2,7 @@ import { Mutex, type PeerId, type Plain, type Runtime } from '../../../overlay/i
 import { Waker, RecentRequests, type JobId, type Sleep, type UnitId } from '../base/index.ts'
 import {
   applyEvent,
+  jobNotFound,
   mayHoldLease,
   viewOf,
   type CopyHealth,
@@ -27,6 +28,7 @@ export class ControlledJob {
   readonly #mutex = new Mutex()
   readonly #sleep: Sleep
   #view: JobView
+  #isRetired = false
   /** For an array element: whether its worker is invited to lease ranges of the array. */
   offersRanges = false
   /** For an array element: its array. */
@@ -106,13 +108,14 @@ export class ControlledJob {
       for (const decide of decisions) {
         const payload = decide(view)
         if (!payload) continue
-        const event: JobEvent = { ...payload, number: view.lastNumber + 1, atMs }
+        const event: JobEvent = { ...payload, number: (view.logLength ?? view.lastNumber) + 1, atMs }
         view = applyEvent(view, event)
         steps.push({ event, view })
         if (event.type === 'unit-lost') (this.#losing ??= new Set()).add(view.units[event.unit]?.unitId)
         if (event.type === 'leased') this.#extended?.noteWriting(event, view)
       }
       if (steps.length === 0) return false
+      if (this.#isRetired) throw jobNotFound(this.id)
       await this.#store.append(
         this.id,
         steps.map(({ event }) => event),
@@ -127,6 +130,12 @@ export class ControlledJob {
     return this.#mutex.run(() => work(this.#view))
   }
 
+  /** Runs `remove` after any write that is under way. Later appends fail, since they would start a log without a job. */
+  retire(remove: () => Promise<void>): Promise<void> {
+    this.#isRetired = true
+    return this.#mutex.run(remove)
+  }
+
   #take({ event, view }: { readonly event: JobEvent; readonly view: JobView }): void {
     if (event.type === 'leased')
       (this.#extended ??= new ExtendedLeases(this.#view, this.#runtime.nowMs)).noteLogged(event, view)
@@ -136,7 +145,7 @@ export class ControlledJob {
     // Every worker has confirmed by now, so its lease started no later than this.
     if (event.type === 'placed') this.#leasedMs.fill(this.#runtime.nowMs)
     if (event.type === 'joined') for (const index of event.units) this.#leasedMs[index] = this.#runtime.nowMs
-    this.#onEvent(event, view)
+    if (view.logLength === undefined) this.#onEvent(event, view)
   }
 
   /**

@@ -55,7 +55,7 @@ export class LocalReplicas {
     const known = this.#replayed.get(log[0]!)
     // The last append may have been overwritten since.
     const before = known && log[known.last.number - 1] === known.last ? known.view : undefined
-    const view = log.slice(before?.lastNumber).reduce(applyEvent, before)!
+    const view = log.slice(before?.logLength ?? before?.lastNumber).reduce(applyEvent, before)!
     if (view.array) this.#replayed.set(log[0]!, { view, last: log.at(-1)! })
     return view
   }

@@ -12,7 +12,7 @@ import {
   type ArrayProgress,
 } from './array-progress.ts'
 import { arrived, checkpointed, withoutPending } from './checkpoint-events.ts'
-import type { JobEvent, JobState, RetryCause, Silence } from './events.ts'
+import { isCustodyEvent, isFinal, type JobEvent, type JobState, type RetryCause, type Silence } from './events.ts'
 import { releaseHeldUnits } from './held-units.ts'
 import { describeExit } from './exit-text.ts'
 import type { JobView, UnitState, UnitView } from './job-view.ts'
@@ -20,6 +20,7 @@ import { ownUnits, sizeAfter, sizeForRetry } from './size.ts'
 import { commitOf, readSubmission } from './submission.ts'
 import { placedInRange, hasUpdate } from './public-event.ts'
 import { rangeWith } from './ranges.ts'
+import { recordAfter, recordsResults } from './result-record.ts'
 import { afterCopy, unsavedAttemptOf, warningsIn } from './saved-files.ts'
 import { restored, serviceAfter } from './service-state.ts'
 
@@ -34,7 +35,10 @@ export function viewOf(events: readonly JobEvent[]): JobView | undefined {
 export function applyEvent(view: JobView | undefined, event: JobEvent): JobView {
   if (event.type === 'submitted') return firstView(event)
   if (view === undefined) throw new TypeError('a job log must start with a submission')
-  const next = viewAfter(view, event)
+  const results = recordsResults(view) ? recordAfter(view, event) : undefined
+  const recorded = results === undefined || results === view.results ? view : { ...view, results }
+  if (isFinal(view.state) && isCustodyEvent(event)) return { ...recorded, logLength: event.number }
+  const next = viewAfter(recorded, event)
   return view.description.service ? serviceAfter(next, event) : next
 }
 
@@ -175,6 +179,8 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
       }
     case 'resumed':
       return { ...next, state: 'running', reason: 'resumed', suspension: { isOn: false, by: event.by } }
+    case 'custody':
+    case 'fetched':
     case 'signalled':
     case 'taken-over':
       return next
@@ -215,7 +221,7 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
 }
 
 /** Returns the state that a leased element has if its node has started it, or undefined if the element is not leased. */
-export function leasedViewOf({ array, ...job }: JobView, element: number): JobView | undefined {
+export function leasedViewOf({ array, results: _results, ...job }: JobView, element: number): JobView | undefined {
   const range = array && rangeWith(array.ranges, element)
   const waiting: JobView = { ...job, id: elementIdOf(job.id, element), units: [unplaced(0)] }
   return range && placedInRange(range, job.submittedAtMs).reduce(applyEvent, waiting)

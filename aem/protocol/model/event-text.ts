@@ -82,6 +82,9 @@ export function eventText(event: JobEvent, format: EventFormat): string {
     case 'range-leased':
     case 'range-returned':
       return `elements ${event.indexes}`
+    case 'custody':
+    case 'fetched':
+      return 'a change in who holds the results'
     case 'range-finished':
       return 'results of leased elements'
     case 'elements':

@@ -26,6 +26,7 @@ import { spanShape, changesShape, type Span, type JobChanges } from '../jobspec/
 import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, snapshots, type AfterCheckpoint } from './checkpoints.ts'
 import { keeperList } from './keepers.ts'
 import { rangeEventFields, isRangeEvent, type RangeEventPayload } from './ranges.ts'
+import { unitSet, type UnitSet } from './unit-set.ts'
 import { serviceSnapshot, type ServiceSnapshot } from './service-snapshot.ts'
 
 /**
@@ -238,7 +239,20 @@ export type JobEventPayload =
   | { readonly type: 'taken-over'; readonly from: PeerId; readonly controller: PeerId }
   /** The job is being cancelled. `by` is the requester's key id. */
   | { readonly type: 'cancelling'; readonly by: string; readonly reason: string }
-  /** The last event of every job. */
+  /**
+   * `node` holds these results of `worker` until `untilMs` or, without that, no longer does (`result-record.ts`). Clients get
+   * an empty `elements` event instead.
+   */
+  | {
+      readonly type: 'custody'
+      readonly worker: PeerId
+      readonly node: PeerId
+      readonly units: UnitSet
+      readonly untilMs?: number
+    }
+  /** The owner has fetched the results of the ended job. */
+  | { readonly type: 'fetched' }
+  /** The last event that clients see. Only `custody` and `fetched` can follow it. */
   | { readonly type: 'ended'; readonly state: FinalState; readonly exitCode: number; readonly reason: string }
   /** A batch of events of an array's elements. */
   | { readonly type: 'elements'; readonly events: readonly ElementEvent[] }
@@ -284,6 +298,16 @@ export type JobState = (typeof JOB_STATES)[number]
 
 export function isFinal(state: JobState): state is FinalState {
   return (FINAL_STATES as readonly string[]).includes(state)
+}
+
+export function isCustodyEvent({ type }: { readonly type: string }): boolean {
+  return type === 'custody' || type === 'fetched'
+}
+
+/** Returns a log without the events that follow its job's end. */
+export function upToEnd(log: readonly JobEvent[]): readonly JobEvent[] {
+  const at = log.findLastIndex((event) => !isCustodyEvent(event))
+  return log[at]?.type === 'ended' ? log.slice(0, at + 1) : log
 }
 
 const reason = shape.text(REASON_CHARS_MAX)
@@ -417,6 +441,14 @@ const jobEvent = shape.union({
   }),
   'taken-over': shape.record({ ...base, from: shape.peerId, controller: shape.peerId }),
   cancelling: shape.record({ ...base, by: shape.peerId, reason }),
+  custody: shape.record({
+    ...base,
+    worker: shape.peerId,
+    node: shape.peerId,
+    units: unitSet,
+    untilMs: shape.optional(wallMs),
+  }),
+  fetched: shape.record(base),
   ended: shape.record({ ...base, state: shape.oneOf(...FINAL_STATES), exitCode: shape.integer(0, 255), reason }),
   elements: shape.record({ ...base, events: shape.list(elementEvent, ELEMENT_EVENTS_COUNT_MAX) }),
   'range-leased': shape.record({ ...base, ...rangeEventFields.leased }),

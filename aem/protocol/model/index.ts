@@ -42,6 +42,7 @@ export {
   isFinal,
   JOB_STATES,
   parseJobEvent,
+  upToEnd,
   RETRY_CAUSES,
   type ElementEvent,
   type AwaitedState,
@@ -168,3 +169,26 @@ export {
 export { provesClaim } from './verify-permit.ts'
 export type { Lineage } from './lineage.ts'
 export { keeperList, KEEPERS_COUNT_MAX, needsFolder, needsKeepers } from './keepers.ts'
+export { CUSTODY_NODES_MAX, CUSTODY_REPORTS_MAX, type CustodyOrder, type CustodyReport } from './custody-messages.ts'
+export {
+  extendChain,
+  isChainTo,
+  RECEIPT_CONTEXT,
+  receiptChain,
+  RECEIPTS_COUNT_MAX,
+  type ReceiptChain,
+} from './receipts.ts'
+export { mayMerge, recordsResults, type Holding, type ResultRecord } from './result-record.ts'
+export {
+  countUnits,
+  differenceOf,
+  hasNoUnits,
+  hasUnit,
+  intersectionOf,
+  partsOf,
+  UNIT_SET_COUNT_MAX,
+  unionOf,
+  unitIdsIn,
+  unitSetOf,
+  type UnitSet,
+} from './unit-set.ts'

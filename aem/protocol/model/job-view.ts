@@ -19,6 +19,7 @@ import {
   type Silence,
 } from './events.ts'
 import type { Lineage } from './lineage.ts'
+import type { ResultRecord } from './result-record.ts'
 import type { InputFile } from './unit-order.ts'
 
 /** A job's state, derived from its log. Times are Unix milliseconds by the controller's clock. */
@@ -99,8 +100,11 @@ export interface JobView extends Resizing {
   readonly endedAtMs?: number
   /** Set once the state is final. */
   readonly exitCode?: number
-  /** The number of the last event applied. */
+  readonly results?: ResultRecord
+  /** The number of the last event applied, up to the job's end. */
   readonly lastNumber: number
+  /** The number of the last event, if any has followed the job's end. */
+  readonly logLength?: number
 }
 
 export type JobUpdate = Extract<JobEventPayload, { type: 'updated' }>

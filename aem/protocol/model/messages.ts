@@ -26,6 +26,7 @@ import { readSize } from './size.ts'
 import { assignmentFields, laterUnitEvents, peerListFields, type UnitEvent } from './unit-log.ts'
 import { KEPT_COUNT_MAX, usageRecord } from './usage-record.ts'
 import { RANGE_COUNT_MAX, rangeIndexes, SESSION_RANGES_MAX, SYNCED_COUNT_MAX } from './ranges.ts'
+import { custodyReplies, custodyRequests } from './custody-messages.ts'
 import { copyHealth, copyPermit } from './copy-permit.ts'
 
 /**
@@ -276,9 +277,11 @@ const request = shape.union({
   'who-controls': shape.record({ home: shape.peerId }),
   /** Asks whether a node controls or stores a job. Replies `has` or `refused`. */
   'who-has': shape.record({ jobId: placedJobId }),
+  ...custodyRequests,
 })
 
 const reply = shape.union({
+  ...custodyReplies,
   has: shape.record({ isController: shape.boolean }),
   permit: shape.record({ permit: copyPermit }),
   held: shape.record({}),

@@ -1,5 +1,5 @@
 import type { LeaseTerms } from '../base/index.ts'
-import type { ElementEvent, JobEvent, JobEventPayload } from './events.ts'
+import { isCustodyEvent, type ElementEvent, type JobEvent, type JobEventPayload } from './events.ts'
 import { describeExit } from './exit-text.ts'
 import { unpackResults, isRangeEvent, type LeasedRange } from './ranges.ts'
 import { keptText, leaseText, updateText } from './event-text.ts'
@@ -12,7 +12,7 @@ import { keptText, leaseText, updateText } from './event-text.ts'
 export function publicEvent(event: JobEvent): JobEvent {
   if (event.type === 'activated')
     return { type: 'sent', name: 'activated', data: `unit ${event.slot}`, number: event.number, atMs: event.atMs }
-  if (isRangeEvent(event))
+  if (isRangeEvent(event) || isCustodyEvent(event))
     return { type: 'elements', events: elementEventsIn(event), number: event.number, atMs: event.atMs }
   if (event.type === 'updated')
     return {

@@ -33,3 +33,4 @@ export type { ControllerEntry, ControllerStore, JobArchive, JobStore, LedgerStor
 export type { RangeJournal, RecoveredJournal } from './range-journal.ts'
 export type { GridClaims, MachineLedger, UnitClaim, WaitingClaim } from './machine-ledger.ts'
 export type { CopyOrder, CopyState, KeepersPort } from './keepers.ts'
+export type { KeptResults, Lot, ResultStore } from './results.ts'

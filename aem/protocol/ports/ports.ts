@@ -9,7 +9,7 @@ import type {
   Quotas,
   NamedQueue,
 } from '../../../overlay/index.ts'
-import type { JobId } from '../base/index.ts'
+import type { JobId, UnitId } from '../base/index.ts'
 import type { JobDescription, VolumePath } from '../jobspec/index.ts'
 import type {
   CheckStatement,
@@ -25,6 +25,7 @@ import type {
 import type { KeepersPort } from './keepers.ts'
 import type { Launcher, Publisher, Saver, Suspender } from './launcher.ts'
 import type { ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
+import type { KeptResults, ResultStore } from './results.ts'
 import type { LendingPort } from './lending.ts'
 import type { MachineLedger } from './machine-ledger.ts'
 
@@ -65,7 +66,11 @@ export interface WorkerPorts extends CommonPorts {
   /** Copies units' outputs to volumes. Undefined if this node does not run the file plugin. */
   readonly publisher: Publisher | undefined
   /** Records, flushes and backs up a unit's results before its exit is reported. It is idempotent and never rejects. */
-  readonly keepResults: ((order: UnitOrder) => Promise<void>) | undefined
+  readonly keepResults: ((order: UnitOrder) => Promise<KeptResults>) | undefined
+  /** Moves the results in a finished unit's directory to another node, or rejects. With `isForced`, reports their loss instead. */
+  readonly releaseResults: ((unitId: UnitId, options: { readonly isForced: boolean }) => Promise<void>) | undefined
+  /** The results on this node. Undefined if units leave none. */
+  readonly results: ResultStore | undefined
   /**
    * Stores a unit's results on another node or rejects, and returns whether they are complete. Undefined unless this
    * node must not hold the only copy.

@@ -1,6 +1,6 @@
 /**
- * The most finished units whose files are kept; beyond it the oldest are deleted early. Each adds a log to read at
- * start-up.
+ * The most finished units whose files are kept; beyond it the oldest move to other nodes. Each adds a log to read
+ * at start-up.
  */
 export const UNITS_KEPT_COUNT_MAX = 20_000
 /** How many finished units stay in memory, since a controller may still ask to checkpoint one. */

@@ -27,7 +27,10 @@ export class UnitRetention {
   readonly #elements = new Map<JobId, Set<UnitId>>()
   /** The entries of `#elements` in which a merge has succeeded. */
   readonly #merging = new WeakSet<Set<UnitId>>()
+  /** The units beyond the limit whose results no other node has taken. */
+  readonly #unreleased = new Set<UnitId>()
   #isExpiring = false
+  #isMakingRoom = false
 
   /** `drop` removes a unit from the worker's memory. */
   constructor(context: JobContext, ports: UnitRetentionPorts, drop: (unitId: UnitId) => void) {
@@ -46,7 +49,7 @@ export class UnitRetention {
     this.restore(unitId, this.#context.runtime.nowMs)
     // Merging moves sandboxes, which breaks absolute links into them, so arrays that fit are left alone.
     if (elementsCount > LISTED_COUNT_MAX) this.#mergeOldest(this.#noteElement(unitId))
-    if (this.#untilMs.size > UNITS_KEPT_COUNT_MAX) void this.#forget(this.#oldest())
+    if (this.#untilMs.size > UNITS_KEPT_COUNT_MAX) inBackground(this.#context, unitId, this.#makeRoom())
     this.#watch()
   }
 
@@ -77,6 +80,23 @@ export class UnitRetention {
     if (this.#context.runtime.nowMs - settledMs < KEEP_MS_MIN) return false
     await this.#forget([unitId])
     return true
+  }
+
+  /** Deletes the oldest units whose results are released. At twice the limit, the oldest go regardless. */
+  async #makeRoom(): Promise<void> {
+    const { releaseResults } = this.#ports
+    if (!releaseResults) return this.#forget(this.#oldest())
+    if (this.#isMakingRoom) return
+    this.#isMakingRoom = true
+    const isForced = this.#untilMs.size > 2 * UNITS_KEPT_COUNT_MAX
+    const releases = this.#oldest(isForced ? undefined : this.#unreleased).map((unitId) =>
+      releaseResults(unitId, { isForced }).then(
+        () => this.#forget([unitId]),
+        () => void this.#unreleased.add(unitId),
+      ),
+    )
+    await Promise.all(releases)
+    this.#isMakingRoom = false
   }
 
   /** Returns the kept elements of a unit's array, or undefined if it belongs to none. */
@@ -130,9 +150,12 @@ export class UnitRetention {
     this.#isExpiring = false
   }
 
-  #oldest(): UnitId[] {
+  #oldest(except?: ReadonlySet<UnitId>): UnitId[] {
     const oldest: UnitId[] = []
-    for (const unitId of this.#untilMs.keys()) if (oldest.push(unitId) === UNITS_FORGOTTEN_COUNT) break
+    for (const unitId of this.#untilMs.keys()) {
+      if (!except?.has(unitId)) oldest.push(unitId)
+      if (oldest.length === UNITS_FORGOTTEN_COUNT) break
+    }
     return oldest
   }
 
@@ -140,6 +163,7 @@ export class UnitRetention {
   async #forget(unitIds: readonly UnitId[]): Promise<void> {
     const removals = unitIds.map(async (unitId) => {
       this.#untilMs.delete(unitId)
+      this.#unreleased.delete(unitId)
       const elements = this.#elements.get(submittedIdOf(unitId))
       if (elements?.delete(unitId) && elements.size === 0) this.#elements.delete(submittedIdOf(unitId))
       this.#drop(unitId)
@@ -152,4 +176,4 @@ export class UnitRetention {
   }
 }
 
-type UnitRetentionPorts = Pick<WorkerPorts, 'launcher' | 'units' | 'keepMs'>
+type UnitRetentionPorts = Pick<WorkerPorts, 'launcher' | 'units' | 'keepMs' | 'releaseResults'>

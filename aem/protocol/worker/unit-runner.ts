@@ -10,6 +10,7 @@ import {
   type JobContext,
   type Launcher,
   type RecoveredUnit,
+  type KeptResults,
 } from '../ports/index.ts'
 import { DISPLACED_REASON } from '../model/index.ts'
 import { watchAlerts } from './alert-watching.ts'
@@ -177,12 +178,12 @@ export class UnitRunner {
     if (cause !== undefined) await this.#noteEviction(unit, cause)
     if (unit.order.publishTo !== undefined || unit.order.uploads || this.#ports.secureResults) this.leases.keep(unit)
     let outcome = await publishOutputs(this.#context, unit, exit, this.#ports)
-    if (this.#ports.keepResults) await this.#ports.keepResults(unit.order)
+    const kept = this.#ports.keepResults && (await this.#ports.keepResults(unit.order))
     if (this.#ports.secureResults) outcome = await afterBackup(this.#context, unit, outcome, this.#ports.secureResults)
     const journaled = unit.journal?.outcomeOf(unit.id)
     if (journaled) await unit.endAs(journaled)
     if (journaled && unit.hasEnded) this.#cleanUp(unit)
-    else await this.noteExit(unit, outcome)
+    else await this.noteExit(unit, outcome, kept)
   }
 
   /** Logs the eviction of a unit whose processes are already gone, unless it was stopped for another reason. */
@@ -195,7 +196,7 @@ export class UnitRunner {
     )
   }
 
-  async noteExit(unit: UnitRecord, exit: UnitExit): Promise<void> {
+  async noteExit(unit: UnitRecord, exit: UnitExit, kept?: KeptResults): Promise<void> {
     const { launcher } = this.#ports
     const [usage, empty = []] = [launcher.usageOf?.(unit.id), launcher.emptyStreamsOf?.(unit.id)]
     const { stopping } = unit.status
@@ -210,6 +211,7 @@ export class UnitRunner {
       exit: outcome,
       ...(usage && { usage }),
       ...(empty.length > 0 && { empty }),
+      ...kept,
       ...(warning && { warning }),
     }
     const logged = retryForever(this.#context, unit.id, () =>

@@ -34,6 +34,7 @@ import {
   type JobSummary,
 } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
+import { earliestOf, listExpiring } from './expiring-results.ts'
 import { withServiceStatus } from './expiry.ts'
 import { interruptionOf, type InterruptionSources } from './interruptions.ts'
 import { storedWithNumber } from './job-numbers.ts'
@@ -92,6 +93,7 @@ export class JobApi {
         ...(query.details && detailsOf(view)),
         ...(query.placedOn && placedOn(nodesOf(view, agent), query.node)),
         ...(estimate && { estimate }),
+        ...this.#resultsOf(view),
         ...(view.expiresAtMs !== undefined && { expiresAtMs: view.expiresAtMs }),
       })
     })
@@ -111,7 +113,10 @@ export class JobApi {
     const jobs = [...current, ...(stale?.jobs ?? [])].toSorted((one, other) => other.submittedAtMs - one.submittedAtMs)
     const mayBeArchived = !query.prefix && hasEndedOnes(query) && archive.lastEndMs >= (query.sinceMs ?? 0)
     const seesFailures = failureAccess(this.#dependencies.trust, call)
+    const ownExpiring = query.prefix || query.number ? [] : listExpiring(agent, call.viewer ?? caller.member?.id)
+    const expiring = earliestOf([...ownExpiring, ...answers.flatMap(({ list }) => list.expiring ?? [])])
     return {
+      ...(expiring.length > 0 && { expiring }),
       jobs: jobs.slice(0, limit).map((job) => (seesFailures(job.owner) ? job : hideFailure(job))),
       ...coverage,
       ...(stale && { isStale: true, unreached: stale.unreached }),
@@ -193,7 +198,8 @@ export class JobApi {
     if (location.controller === undefined) {
       const view = withServiceStatus(await agent.find(location.id), this.#dependencies)
       const interrupted = interruptionOf(view, this.#dependencies)
-      return { ...this.#withHeir(visible(view)), ...interrupted, copies: logGroups.copiesOf(view.controller) }
+      const copies = logGroups.copiesOf(view.controller)
+      return { ...this.#withHeir(visible(view)), ...interrupted, ...this.#resultsOf(view), copies }
     }
     const response = await this.#dependencies.remoteJobs.ask(location.id, `/jobs/${location.id}`, forwardedInit(call))
     const job = jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
@@ -201,6 +207,11 @@ export class JobApi {
     if (job.id !== location.id)
       throw new RoostError('MESSAGE_MALFORMED', `the controller returned a different job than ${location.id}`)
     return job
+  }
+
+  #resultsOf(view: JobView): Pick<Job, 'results'> {
+    const results = this.#dependencies.agent.results.statusOf(view)
+    return results ? { results } : {}
   }
 
   /** Shows a job that has been handed over as its heir's. */

@@ -22,6 +22,7 @@ import {
   type StoredLog,
   type UnitStatus,
   type UnitView,
+  upToEnd,
 } from '../../protocol/index.ts'
 import type { Job } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
@@ -94,7 +95,7 @@ export class StaleJobs {
 
   /** Returns the events that this node has of a job or array. */
   async events(id: JobId, from = 1): Promise<readonly JobEvent[]> {
-    return (await this.#dependencies.logGroups.stored()).flatMap(({ log }) => log.log(id, from))
+    return (await this.#dependencies.logGroups.stored()).flatMap(({ log }) => upToEnd(log.log(id, from)))
   }
 
   /** Returns the jobs that were submitted at the given nodes, and those of the nodes whose logs this node has. */

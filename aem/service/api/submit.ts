@@ -14,6 +14,7 @@ import {
 import { boundedJson, encodeStatement, JOB_BYTES_MAX, readForm, type Submitted } from '../http/index.ts'
 import { indicatesLeaderChange, LEADER_RETRY_MS, LEADER_WAIT_MS_MAX } from '../peers/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
+import { ExpiryReminders } from './expiring-results.ts'
 import { expiryWarning } from './expiry.ts'
 import { submitJob, type SubmitDependencies } from './submission.ts'
 
@@ -36,7 +37,10 @@ export class SubmitApi {
   readonly #dependencies: Dependencies
   readonly #offered = new BoundedSet<string>(OFFERED_COUNT_MAX)
 
+  readonly #reminders: ExpiryReminders
+
   constructor(dependencies: Dependencies) {
+    this.#reminders = new ExpiryReminders(dependencies.agent)
     this.#dependencies = dependencies
   }
 
@@ -137,6 +141,7 @@ export class SubmitApi {
       description.notify?.mail !== undefined && !sendsMail && NO_MAIL,
       description.signal && !description.limits.timeMs && 'the job has no time limit, so its `signal` is never sent',
       expiryWarning(description, statement, trust),
+      this.#reminders.take(owner),
       misfit && `the job cannot start until the grid changes: ${misfit}`,
       lacksOnlyModules && 'to run it without its modules, cancel it and submit with --ignore-modules',
     ]

@@ -95,6 +95,8 @@ export function ownJob(view: JobView): Job {
     peerListNumber: _peerListNumber,
     size: _size,
     unsaved: _unsaved,
+    results: _results,
+    logLength: _logLength,
     modification: _signed,
     update,
     ...visible

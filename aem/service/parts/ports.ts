@@ -21,6 +21,11 @@ export function workerPortsOf(parts: Parts): JobPorts['worker'] {
     capacity,
     saver: sandboxCopies,
     keepResults: (order) => results.keep(order),
+    releaseResults: (unitId, { isForced }) =>
+      results.mover
+        .handOver(unitId)
+        .catch((error: unknown) => (isForced ? results.noteLoss(unitId) : Promise.reject(error))),
+    results: results.port,
     secureResults: settings.results.requiresBackup ? (order) => results.secure(order) : undefined,
     publisher:
       files &&

@@ -51,10 +51,19 @@ export class AbsentHolders {
     return this.among(what, down) ?? (process.uptime() < STARTING_S ? this.among(what, [self]) : undefined)
   }
 
-  /** Returns the wait for results that no reachable backup has. `error` is the answer of the node that ran the unit. */
-  ofResults(what: string, node: PeerId, error: RoostError | undefined): HoldersDown | undefined {
-    if (error === undefined || isOutage(error)) return this.among(what, [node]) ?? this.anywhere(what)
-    return error.code === 'UNIT_NOT_FOUND' && !error.data?.['isLost'] ? this.anywhere(what) : undefined
+  /**
+   * Returns the wait for results that no reachable backup has. `error` is the answer of the node that ran the unit, and
+   * `silent` are the other holders in the job's log. If that cannot tell, any node may be one.
+   */
+  ofResults(
+    what: string,
+    node: PeerId,
+    error: RoostError | undefined,
+    silent: readonly PeerId[] | undefined,
+  ): HoldersDown | undefined {
+    const elsewhere = (): HoldersDown | undefined => (silent ? this.among(what, silent) : this.anywhere(what))
+    if (error === undefined || isOutage(error)) return this.among(what, [node]) ?? elsewhere()
+    return error.code === 'UNIT_NOT_FOUND' && !error.data?.['isLost'] ? elsewhere() : undefined
   }
 
   /** Reads from another job's log. Throws `HoldersDown` if that needs a machine that is down. */

@@ -13,6 +13,10 @@ export interface EarlierResults {
   readonly router: Pick<ResultRouter, 'list' | 'read'>
 }
 
+interface Locating {
+  readonly router: Pick<ResultRouter, 'list' | 'silentHoldersOf'>
+}
+
 /** How much of a unit's list has been passed on. */
 interface Progress {
   passedCount: number
@@ -25,7 +29,7 @@ interface Progress {
  * still fails, and its caller lists again.
  */
 export function awaitedResults(
-  { plans, router }: EarlierResults,
+  { plans, router }: EarlierResults & Locating,
   holders: AbsentHolders,
   waiter: Waiter,
   signal: AbortSignal,
@@ -58,7 +62,7 @@ export function awaitedResults(
  * the same order, so a list that stops at an outage or at a gap in a backup can continue at another holder.
  */
 async function* listOnce(
-  { router, holders }: Pick<EarlierResults, 'router'> & { readonly holders: AbsentHolders },
+  { router, holders }: Locating & { readonly holders: AbsentHolders },
   request: ListRequest,
   call: ResultCall,
   pending: Map<UnitId, Progress>,
@@ -84,7 +88,14 @@ async function* listOnce(
     const record = line.type === 'error' ? line.error : line.absence
     const error = record === undefined ? undefined : errorFromRecord(record)
     const down =
-      isIncomplete && isFromBackup && holders.ofResults(`the results of job ${call.jobId}`, request.node, error)
+      isIncomplete &&
+      isFromBackup &&
+      holders.ofResults(
+        `the results of job ${call.jobId}`,
+        request.node,
+        error,
+        await router.silentHoldersOf(request.node, unitId),
+      )
     if (down) awaited = down
     else if (line.type === 'end' && isIncomplete) progress.acceptsGaps = true
     else {

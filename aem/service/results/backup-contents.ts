@@ -13,13 +13,15 @@ export interface BackupContents {
   /** The files whose contents are stored. A file that is both changed and declared is stored once. */
   readonly files: Iterable<FileEntry>
   readonly filesBytes: number
+  /** The size of all files, whether they fit or not. */
+  readonly wholeBytes: number
   /** Whether every file fits and could be read. */
   readonly isComplete: boolean
 }
 
 /**
  * Chooses the smallest files that fit into `bytesMax`, and hashes them. Scratch files are only listed, because programs keep
- * tokens there, and the backup may go to any member's machine.
+ * tokens there.
  */
 export async function fitFiles(results: UnitResults, bytesMax: number): Promise<BackupContents> {
   const [listed, table, slice] = [await results.entries(), new FileTable(), new TimeSlice()]
@@ -28,6 +30,7 @@ export async function fitFiles(results: UnitResults, bytesMax: number): Promise<
     if (slice.isOver) await slice.next()
   }
   const { sizes } = table
+  const wholeBytes = sizes.reduce((sum, bytes) => sum + bytes, 0)
   const fits = chooseSmallest(sizes, bytesMax)
   const hashes = Buffer.alloc(sizes.length * SHA256_BYTES)
   const failures = new Map<number, string>()
@@ -64,7 +67,7 @@ export async function fitFiles(results: UnitResults, bytesMax: number): Promise<
     entries.push(entry)
     if (slice.isOver) await slice.next()
   }
-  return { entries, files: files as Iterable<FileEntry>, filesBytes, isComplete }
+  return { entries, files: files as Iterable<FileEntry>, filesBytes, wholeBytes, isComplete }
 }
 
 /** Whether a read failed for lack of descriptors or memory, which says nothing about the file. */

@@ -1,6 +1,7 @@
+import { createHash } from 'node:crypto'
 import { closeSync, openSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
-import { free, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, free, RoostError } from '../../../overlay/index.ts'
 import {
   keptFrom,
   SandboxResults,
@@ -10,6 +11,7 @@ import {
   type BackEnd,
   type JournaledElement,
 } from '../../execution/index.ts'
+import { isScratch } from '../../data/disk/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
 import { OUTPUT_STREAMS, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
 import { EntryList, readRange, type FileEntry, type ResultEntries, type ResultEntry } from '../../data/results/index.ts'
@@ -26,14 +28,20 @@ const LENGTH_BYTES = 4
 const INDEX_BYTES_MAX = 64 * 1024 ** 2
 
 export interface PackedBackup {
+  readonly order: UnitOrder
   readonly bytes: number
+  /** The size of the unit's logs and files, whether they fit or not. */
+  readonly wholeBytes: number
   /** Where the logs start in the backup, and what it has of each. */
   readonly logs: Pick<BackupHeader, OutputStream> & { readonly offset: number }
   /** The files whose contents follow the logs. */
   readonly files: Iterable<FileEntry>
   /** Whether the unit wrote neither output nor files. */
   readonly isEmpty: boolean
+  readonly hasFiles: boolean
   /** Whether all files and both logs fit. */
+  readonly isWhole: boolean
+  /** Whether every file could be read too. */
   readonly isComplete: boolean
   chunks(): AsyncIterable<Uint8Array>
 }
@@ -91,13 +99,15 @@ async function pack(
 ): Promise<PackedBackup> {
   const shareOf = (stream: OutputStream): number =>
     Math.min(logs[stream].to - logs[stream].from, Math.floor(bytesMax / 4))
+  const logBytes = OUTPUT_STREAMS.reduce((sum, stream) => sum + logs[stream].to - logs[stream].from, 0)
   const roomBytes = bytesMax - shareOf('stdout') - shareOf('stderr')
-  const { entries, files, filesBytes, isComplete: hasAllFiles } = await fitFiles(results(), roomBytes)
-  let [left, isComplete] = [roomBytes - filesBytes, hasAllFiles]
+  const { entries, files, filesBytes, ...all } = await fitFiles(results(), roomBytes)
+  const wholeBytes = logBytes + all.wholeBytes
+  const isWhole = wholeBytes <= bytesMax
+  let left = roomBytes - filesBytes
   for (const stream of OUTPUT_STREAMS) {
     const log = logs[stream]
     left += shareOf(stream)
-    isComplete &&= log.to - log.from <= left
     log.from = Math.max(log.from, log.to - left)
     left -= log.to - log.from
   }
@@ -110,11 +120,15 @@ async function pack(
     if (slice.isOver) await slice.next()
   }
   return {
+    order,
     bytes: LENGTH_BYTES + indexBytes + bytesMax - left,
+    wholeBytes,
     logs: { offset: LENGTH_BYTES + indexBytes, ...logs },
     files,
-    isEmpty: entries.length === 0 && left === bytesMax,
-    isComplete,
+    isEmpty: entries.length === 0 && logBytes === 0,
+    hasFiles: entries.length > 0,
+    isWhole,
+    isComplete: isWhole && all.isComplete,
     async *chunks() {
       const length = Buffer.allocUnsafe(LENGTH_BYTES)
       length.writeUInt32BE(indexBytes)
@@ -156,8 +170,17 @@ export class BackupFile implements UnitResults {
   readonly #files: FileTable
   /** Where each file starts, and where the last one ends. */
   readonly #offsets: Float64Array
+  /** The first 32 bits of each file's SHA-256, if reads are verified. */
+  readonly #checks: readonly number[]
 
-  private constructor(read: ReadBackup, header: BackupHeader, indexBytes: number, files: FileTable) {
+  private constructor(
+    read: ReadBackup,
+    header: BackupHeader,
+    indexBytes: number,
+    files: FileTable,
+    checks: readonly number[],
+  ) {
+    this.#checks = checks
     const { owner, job, stdout, stderr } = header
     const start = LENGTH_BYTES + indexBytes
     this.owner = owner
@@ -173,17 +196,19 @@ export class BackupFile implements UnitResults {
     sizes.forEach((bytes, at) => (offsets[at + 1] = offsets[at]! + bytes))
   }
 
-  /** Opens a file by its path, or a backup that may still be arriving. */
+  /** Opens a file by its path, whose contents are then verified as they are read, or a backup that may still be arriving. */
   static async open(source: string | ReadBackup): Promise<BackupFile> {
     const read: ReadBackup = typeof source === 'string' ? (offset, bytes) => readExactly(source, offset, bytes) : source
-    const table = new FileTable()
+    const [table, checks] = [new FileTable(), [] as number[]]
     const add = (entry: ResultEntry): void => {
-      if (entry.type === 'file' && !entry.isOmitted) table.set(entry.name, entry.bytes)
+      if (entry.type !== 'file' || entry.isOmitted) return
+      table.set(entry.name, entry.bytes)
+      if (typeof source === 'string' && entry.sha256) checks[table.positionOf(entry.name)!] = checkOf(entry.sha256)
     }
     try {
       const length = (await buffer(read(0, LENGTH_BYTES))).readUInt32BE()
       const header = await decodeIndex(read(LENGTH_BYTES, Math.min(length, INDEX_BYTES_MAX)), add)
-      return new BackupFile(read, header, length, table)
+      return new BackupFile(read, header, length, table, checks)
     } catch (cause) {
       throw damaged(cause)
     }
@@ -195,11 +220,13 @@ export class BackupFile implements UnitResults {
     return entries
   }
 
-  /** Returns whether a file or the start of a log is missing. */
+  /** Returns whether a file or the start of a log is missing. Files in `HOME` and `/tmp` do not count. */
   async hasGaps(): Promise<boolean> {
     if (OUTPUT_STREAMS.some((stream) => this.#header[stream].from > 0)) return true
     let hasOmitted = false
-    await this.#visit((entry) => (hasOmitted ||= entry.type === 'file' && entry.isOmitted === true))
+    await this.#visit(
+      (entry) => (hasOmitted ||= entry.type === 'file' && entry.isOmitted === true && !isScratch(entry.name)),
+    )
     return hasOmitted
   }
 
@@ -211,7 +238,8 @@ export class BackupFile implements UnitResults {
   read(name: string, bytes: number): AsyncIterable<Uint8Array> {
     const file = this.#locate(name)
     if (!file) throw new RoostError('RESULTS_UNAVAILABLE', `${JSON.stringify(name)} is not in the backup`)
-    return this.#read(file.offset, Math.min(bytes, file.bytes))
+    const contents = this.#read(file.offset, Math.min(bytes, file.bytes))
+    return file.check === undefined || bytes < file.bytes ? contents : verified(contents, file.check)
   }
 
   /** Yields a log from an offset. If that part did not fit, the error's `data.from` is the first stored offset. */
@@ -227,15 +255,41 @@ export class BackupFile implements UnitResults {
     await decodeIndex(index, visit).catch((cause: unknown) => Promise.reject(damaged(cause)))
   }
 
-  #locate(name: string): { readonly offset: number; readonly bytes: number } | undefined {
+  #locate(
+    name: string,
+  ): { readonly offset: number; readonly bytes: number; readonly check: number | undefined } | undefined {
     const at = this.#files.positionOf(name)
     if (at === undefined) return undefined
-    return { offset: this.#offsets[at]!, bytes: this.#offsets[at + 1]! - this.#offsets[at]! }
+    return { offset: this.#offsets[at]!, bytes: this.#offsets[at + 1]! - this.#offsets[at]!, check: this.#checks[at] }
   }
 }
 
+function checkOf(sha256: string): number {
+  return Number.parseInt(sha256.slice(0, 8), 16)
+}
+
+/** Holds back the last chunk until all are verified, so that no reader gets a whole file that is wrong. */
+async function* verified(chunks: AsyncIterable<Uint8Array>, check: number): AsyncGenerator<Uint8Array, void, void> {
+  const hash = createHash('sha256')
+  let last: Uint8Array | undefined
+  for await (const chunk of chunks) {
+    if (last) yield last
+    hash.update(chunk)
+    last = chunk
+  }
+  if (checkOf(hash.digest('hex')) !== check) throw damaged(undefined)
+  if (last) yield last
+}
+
+/** Returns whether a backup's contents are at fault, rather than the attempt to read them. */
+export function isDamage(thrown: unknown): boolean {
+  const { data, cause } = asRoostError(thrown)
+  return data?.['isDamaged'] === true && (cause as NodeJS.ErrnoException | undefined)?.syscall === undefined
+}
+
 function damaged(cause: unknown): RoostError {
-  return new RoostError('RESULTS_UNAVAILABLE', 'the backup of the unit is damaged', { cause })
+  const message = 'the backup of the unit is damaged; another try uses another copy, if there is one'
+  return new RoostError('RESULTS_UNAVAILABLE', message, { cause, data: { isDamaged: true } })
 }
 
 async function* readExactly(path: string, offset: number, bytes: number): AsyncGenerator<Uint8Array, void, void> {

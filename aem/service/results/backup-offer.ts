@@ -24,7 +24,8 @@ export const backupOffer = shape.record({
   keepMs: shape.integer(),
   receipt: shape.bytes(64),
   isComplete: shape.boolean,
-  isLastResort: shape.optional(shape.boolean),
+  isWhole: shape.boolean,
+  mayDisplace: shape.boolean,
   /** Where the logs start in the backup, and what it has of each. Absent if the worker would serve other output. */
   logs: shape.optional(shape.record({ offset: shape.integer(), stdout: logRange, stderr: logRange })),
   whole: shape.optional(shape.record({ data: shape.bytes(SMALL_BYTES_MAX), crc: shape.integer() })),
@@ -38,10 +39,8 @@ export const backupRead = shape.record({
   stderr: shape.optional(logRange),
 })
 
-/** The most units in one notice. The holder syncs them all at once. */
-export const ONLY_COPIES_COUNT_MAX = 100
-/** A worker's notice that it is about to delete the results of these units. */
-export const onlyCopies = shape.record({ unitIds: shape.list(shape.text(64), ONLY_COPIES_COUNT_MAX) })
+/** Asks whether a backup of this size would fit. */
+export const roomRequest = shape.record({ bytes: shape.integer(), mayDisplace: shape.boolean })
 
 export type BackupOffer = ShapeOf<typeof backupOffer>
 export type BackupRead = ShapeOf<typeof backupRead>

@@ -7,10 +7,13 @@ import { decodeResponse, type FolderService } from '../folders/index.ts'
 import { readRange } from '../../data/results/index.ts'
 import { cborRequest, STALLED_MS, type BackupOffer, type BackupRead } from './backup-offer.ts'
 import type { BackupBatch, BackupStore } from './backup-store.ts'
+import { costOf } from './backup-victims.ts'
 import type { LogName, OutputCopies } from './output-copies.ts'
 
 /** How many verified backups are remembered. The results of older units are read from their workers. */
 const ARRIVALS_COUNT_MAX = 5_000
+/** How long a backup is read in place of its unit's files. Such reads are not verified again, and disks decay. */
+const FRESH_MS = 10 * 60_000
 /** Flushing starts in the background after this much, so that little is left at the end. */
 const UNSYNCED_BYTES_MAX = 8 * 1024 ** 2
 
@@ -19,11 +22,13 @@ interface Dependencies {
   readonly copies: OutputCopies
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly folders: Pick<FolderService, 'inputsOfJob'>
+  makeRoom(node: PeerId, costBytes: number): Promise<void>
 }
 
 /** A backup that is arriving, or that this daemon has verified. */
 export interface Arrival extends Pick<BackupOffer, 'unitId' | 'owner' | 'bytes' | 'isComplete' | 'logs'> {
   readonly node: PeerId
+  readonly startedMs: number
   writtenBytes: number
   /** Aborted if the transfer fails, or another backup replaces this one. */
   readonly failure: AbortController
@@ -42,7 +47,11 @@ export class BackupReceiver {
 
   /** Resolves once an offered backup is verified and durable. `TRANSFER_FAILED` asks the worker for plain parts. */
   async accept(node: PeerId, offer: BackupOffer, signal: AbortSignal): Promise<void> {
-    const { unitId, owner, bytes, isComplete, logs } = offer
+    const { store, makeRoom } = this.#dependencies
+    const { unitId, owner, bytes, isComplete, isWhole, logs } = offer
+    if ((await store.get(node, unitId)) && store.covers(node, { unitId, totalBytes: bytes, isWhole }))
+      return store.sync(node, [unitId])
+    if (offer.mayDisplace) await makeRoom(node, costOf(offer))
     const [failure, change] = [new AbortController(), Promise.withResolvers<void>()]
     const arrival: Arrival = {
       node,
@@ -51,6 +60,7 @@ export class BackupReceiver {
       bytes,
       isComplete,
       ...(logs && { logs }),
+      startedMs: performance.now(),
       writtenBytes: 0,
       failure,
       change,
@@ -71,15 +81,26 @@ export class BackupReceiver {
 
   /** Verifies and stores plain parts. Resolves once the backups that they complete are durable. */
   async put(node: PeerId, batch: BackupBatch): Promise<void> {
-    const { store } = this.#dependencies
+    const { store, makeRoom } = this.#dependencies
     const damaged = batch.parts.find(({ data, crc }) => crc32(data) !== crc)
     if (damaged) throw new RoostError('TRANSFER_FAILED', `the backup of unit ${damaged.unitId} has a wrong checksum`)
+    const costs = batch.parts.map(({ offset, totalBytes: bytes }) => (offset === 0 ? costOf({ bytes }) : 0))
+    if (batch.mayDisplace)
+      await makeRoom(
+        node,
+        costs.reduce((sum, bytes) => sum + bytes, 0),
+      )
     for (const { unitId } of batch.parts) this.#forget(node, unitId)
-    await store.put(node, batch)
     const completed = batch.parts.filter(({ offset, data, totalBytes }) => offset + data.length === totalBytes)
-    // A full store makes room for later backups at the cost of earlier ones, even within a batch.
-    const unitIds = completed.map(({ unitId }) => unitId).filter((unitId) => store.currentPath(node, unitId))
-    await store.sync(node, unitIds)
+    try {
+      await store.put(node, batch)
+    } finally {
+      // The backups before one that does not fit are kept.
+      await store.sync(
+        node,
+        completed.map(({ unitId }) => unitId).filter((unitId) => store.currentPath(node, unitId)),
+      )
+    }
   }
 
   /** Returns the backup that may be read in place of a unit's own files, if there is one. */
@@ -87,6 +108,7 @@ export class BackupReceiver {
     const arrival = this.#arrivals.get(`${node} ${unitId}`)
     if (!arrival || arrival.failure.signal.aborted) return undefined
     if (arrival.writtenBytes < arrival.bytes) return arrival
+    if (performance.now() - arrival.startedMs > FRESH_MS) return undefined
     const path = this.#dependencies.store.currentPath(node, unitId)
     return path && statSync(path, { throwIfNoEntry: false })?.size === arrival.bytes ? arrival : undefined
   }
@@ -134,7 +156,7 @@ export class BackupReceiver {
 
   async #write(node: PeerId, offer: BackupOffer, arrival: Arrival, signal: AbortSignal): Promise<void> {
     const { store } = this.#dependencies
-    const { unitId, keepMs, receipt, whole, isLastResort = false, bytes: totalBytes } = offer
+    const { unitId, keepMs, receipt, whole, isWhole, bytes: totalBytes } = offer
     if (whole && crc32(whole.data) !== whole.crc) throw new RoostError('TRANSFER_FAILED', 'its checksum is wrong')
     using stalled = setTimeout(() => arrival.failure.abort(), STALLED_MS)
     let [syncing, syncedBytes] = [Promise.resolve(), 0]
@@ -143,8 +165,7 @@ export class BackupReceiver {
       stalled.refresh()
       await store.put(node, {
         keepMs,
-        isLastResort,
-        parts: [{ unitId, totalBytes, receipt, data, offset: arrival.writtenBytes }],
+        parts: [{ unitId, totalBytes, isWhole, receipt, data, offset: arrival.writtenBytes }],
       })
       arrival.writtenBytes += data.length
       arrival.change.resolve()

@@ -4,9 +4,15 @@ import { Flusher, StateFile } from '../../../lib/common/disk/index.ts'
 import { RoostError, shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
 import { diskError } from '../../data/disk/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
-import { HANDOVER_MS_MAX, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
-import { chooseVictims, costOf, totalCostOf, type Candidates } from './backup-victims.ts'
-import { receiptChain, type ReceiptChain } from './receipts.ts'
+import {
+  parseUnitId,
+  receiptChain,
+  submittedIdOf,
+  type JobId,
+  type ReceiptChain,
+  type UnitId,
+} from '../../protocol/index.ts'
+import { chooseVictims, costOf, totalCostOf } from './backup-victims.ts'
 
 /** The most data in one request, which must stay below the API's limit on a request body. */
 export const BATCH_BYTES_MAX = 4 * 1024 ** 2
@@ -18,8 +24,6 @@ const PARTIAL_MS_MAX = 3_600_000
 /** Above this many files, one flush of the file system replaces theirs. Arrays send small backups by the hundred. */
 const BACKUP_SYNCS_COUNT_MAX = 16
 const CHAIN_SUFFIX = '.chain'
-/** An empty file of this name marks a backup as the only copy of its results. */
-const MARK_NAME = /^([^/]+)\/([^-]+)-(\d+)\.only$/
 
 const storedChain = shape.record({ chain: receiptChain })
 
@@ -27,12 +31,14 @@ const storedChain = shape.record({ chain: receiptChain })
 export const backupBatch = shape.record({
   /** How long the sender keeps the units itself. */
   keepMs: shape.integer(),
-  /** Set if the sender must delete the results, and no node has had room for them. */
-  isLastResort: shape.optional(shape.boolean),
+  /** Whether the receiver may give up spare backups to make room. */
+  mayDisplace: shape.boolean,
   parts: shape.list(
     shape.record({
       unitId: shape.text(64),
       totalBytes: shape.integer(),
+      /** Whether the backup has all of the unit's logs and files. */
+      isWhole: shape.boolean,
       offset: shape.integer(),
       data: shape.bytes(BATCH_BYTES_MAX),
       /** The CRC-32 of `data`. */
@@ -55,24 +61,30 @@ export interface StoredBackup {
   readonly receipt: string
   readonly bytes: number
   readonly untilMs: number
+  /** Set while it is arriving. */
   readonly isPartial: boolean
+  isSynced: boolean
+  /** Whether it has all of its unit's results, once that is known. */
+  isWhole?: boolean
+  isDamaged?: true
+}
+
+/** Keeps a backup for what can still be read of it, but lets any other copy take its place. */
+export function markDamaged(backup: StoredBackup): void {
+  backup.isWhole = false
+  backup.isDamaged = true
 }
 
 export interface BackupStoreOptions {
   readonly bytesMax: number
   readonly keepMs: number
   wallMs(): number
-  /** Called before an only copy is removed to make room. */
-  onLoss?(backup: StoredBackup): void
 }
 
 /**
  * Stores the backups of units that ran on other nodes, in one directory for each sender. A file's name holds all that
  * the store needs to know about it. Readers name the node that the job's log shows, so no other node can plant a
- * backup. When the store is full, the sender that uses the most loses its oldest backups.
- *
- * A backup whose worker has deleted the results is an *only copy*. It gives way only to results that would otherwise be
- * lost themselves, and only after a day. If it never did, full stores would keep workers from accepting jobs.
+ * backup. The store itself removes only what has expired, or what a larger backup of the same unit replaces.
  */
 export class BackupStore {
   readonly #root: string
@@ -88,23 +100,34 @@ export class BackupStore {
     this.#options = options
   }
 
-  /** Stores parts. A part at offset 0 starts its backup again. Throws `DISK_FULL` if there is no room. */
+  /** Stores parts, unless their backup adds nothing. One at offset 0 starts it again. Throws `DISK_FULL` if there is no room. */
   async put(
     node: PeerId,
-    { parts, keepMs, isLastResort = false }: Omit<BackupBatch, 'parts'> & { readonly parts: readonly Part[] },
+    { parts, keepMs }: { readonly keepMs: number; readonly parts: readonly Part[] },
   ): Promise<void> {
     await this.#load()
     try {
       fs.mkdirSync(join(this.#root, node), { recursive: true, mode: 0o700 })
       for (const [at, part] of parts.entries())
-        if (!this.#linkToEqual(node, part, parts[at - 1], isLastResort))
-          this.#append(node, part, Math.min(keepMs, this.#options.keepMs), isLastResort)
+        if (!this.covers(node, part) && !this.#linkToEqual(node, part, parts[at - 1]))
+          this.#append(node, part, Math.min(keepMs, this.#options.keepMs))
     } catch (thrown) {
       throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
     }
   }
 
-  /** Makes what has been stored of backups durable. If that fails, removes them and throws. */
+  /** Returns whether a stored backup has all that an arriving one would bring. Call it after any asynchronous method. */
+  covers(node: PeerId, { unitId, totalBytes, isWhole }: Pick<Part, 'unitId' | 'totalBytes' | 'isWhole'>): boolean {
+    const stored = this.#senders.get(node)?.backups.get(unitId)
+    return (
+      stored !== undefined &&
+      this.#isReadable(stored) &&
+      stored.bytes >= totalBytes &&
+      (stored.isWhole !== false || !isWhole)
+    )
+  }
+
+  /** Makes what has been stored of backups durable. If that fails, removes those that were not yet, and throws. */
   async sync(node: PeerId, unitIds: readonly UnitId[]): Promise<void> {
     const backups = unitIds.map((unitId) => {
       const backup = this.#senders.get(node)?.backups.get(unitId)
@@ -115,9 +138,11 @@ export class BackupStore {
     try {
       await this.#flusher.flush([...directories, ...backups.map((backup) => this.pathOf(backup))])
     } catch (thrown) {
-      for (const backup of backups) this.remove(this.#senders.get(node)?.backups.get(backup.unitId) ?? backup)
+      for (const backup of backups.filter(({ isSynced }) => !isSynced))
+        this.remove(this.#senders.get(node)?.backups.get(backup.unitId) ?? backup)
       throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
     }
+    for (const backup of backups) backup.isSynced ||= !backup.isPartial
   }
 
   /** Returns the file of a backup that `put` has written, in whole or in part. */
@@ -129,9 +154,21 @@ export class BackupStore {
   /** Returns whether this much would fit without removing a backup. */
   hasRoomFor(bytes: number): boolean {
     void this.#load()
-    const { bavail, bsize } = fs.statfsSync(dirname(this.#root))
-    const usedBytes = [...this.#senders.values()].reduce((sum, sender) => sum + sender.bytes, 0)
-    return bytes <= Math.min(this.#options.bytesMax - usedBytes, bavail * bsize - FREE_BYTES_MIN)
+    return bytes <= Math.min(this.#options.bytesMax - this.#usedBytes(), this.#freeBytes())
+  }
+
+  /** Chooses backups whose removal would make room for new ones of a sender. Returns none if there is room, or no way. */
+  async victimsFor(node: PeerId, costBytes: number, mayGo: (backup: StoredBackup) => boolean): Promise<StoredBackup[]> {
+    await this.#load()
+    const neededBytes = this.#usedBytes() + costBytes - this.#options.bytesMax
+    if (neededBytes <= 0 || costBytes > this.#freeBytes()) return []
+    const senders = Array.from(this.#senders, ([sender, { bytes, backups }]) => ({
+      node: sender,
+      bytes,
+      backups: [...backups.values()].filter((backup) => !backup.isPartial && mayGo(backup)),
+    }))
+    const victims = chooseVictims(senders, { node, bytes: costBytes }, neededBytes)
+    return totalCostOf(victims) >= neededBytes ? victims : []
   }
 
   /** Returns the complete backups whose unit ids pass a test. */
@@ -181,70 +218,40 @@ export class BackupStore {
     }
   }
 
-  /** Applies a lowered size limit. Returns the only copies that do not fit, which the caller must move or remove. */
-  async trim(): Promise<StoredBackup[]> {
+  /** Returns the backups that do not fit into a lowered size limit. The newest fit first, after those that are needed. */
+  async excess(isNeeded: (backup: StoredBackup) => boolean): Promise<StoredBackup[]> {
     await this.#load()
-    const rankOf = (backup: StoredBackup): number => Number(this.isOnlyCopy(backup))
+    if (this.#usedBytes() <= this.#options.bytesMax) return []
+    const rankOf = (backup: StoredBackup): number => Number(isNeeded(backup))
     const best = this.#all().sort((one, other) => rankOf(other) - rankOf(one) || other.untilMs - one.untilMs)
-    const excess: StoredBackup[] = []
     let bytes = 0
-    for (const backup of best) {
+    return best.filter((backup) => {
       bytes += costOf(backup)
-      if (bytes <= this.#options.bytesMax) continue
-      if (this.isOnlyCopy(backup)) excess.push(backup)
-      else this.remove(backup)
-    }
-    return excess
+      return bytes > this.#options.bytesMax
+    })
   }
 
-  /** Makes complete backups durable, and protects them as only copies. Throws `DISK_FULL` if one is gone. */
-  async markOnlyCopies(node: PeerId, unitIds: readonly UnitId[]): Promise<void> {
-    await this.#load()
-    const markedMs = Math.floor(this.#options.wallMs())
-    try {
-      for (const unitId of unitIds) {
-        const backup = this.#senders.get(node)?.backups.get(unitId)
-        if (!backup || !this.#isReadable(backup))
-          throw new RoostError('DISK_FULL', `the backup of unit ${unitId} was removed to make room`)
-        if (this.isOnlyCopy(backup)) continue
-        fs.writeFileSync(this.#markPath(backup, markedMs), '', { mode: 0o600 })
-        this.#mark(backup, markedMs)
-      }
-    } catch (thrown) {
-      throw diskError(thrown, 'cannot store the backup', 'STORE_FAILED')
-    }
-    await this.sync(node, unitIds)
-  }
-
-  isOnlyCopy({ node, unitId }: StoredBackup): boolean {
-    return this.#senders.get(node)?.marks.has(unitId) ?? false
-  }
-
+  /** Removes a backup, unless another has replaced it. */
   remove(backup: StoredBackup): void {
-    fs.rmSync(this.pathOf(backup), { force: true })
     const sender = this.#senders.get(backup.node)
-    if (!sender?.backups.delete(backup.unitId)) return
+    if (sender?.backups.get(backup.unitId) !== backup) return
+    fs.rmSync(this.pathOf(backup), { force: true })
+    sender.backups.delete(backup.unitId)
     sender.bytes -= costOf(backup)
-    const markedMs = sender.marks.get(backup.unitId)
-    if (markedMs === undefined) return
-    sender.marks.delete(backup.unitId)
-    sender.markedBytes -= costOf(backup)
-    fs.rmSync(this.#markPath(backup, markedMs), { force: true })
   }
 
   /** Stores a new backup as a hard link if it equals the previous one, which saves an inode and a block. */
   #linkToEqual(
     node: PeerId,
-    { unitId, offset, totalBytes, data, receipt }: Part,
+    { unitId, offset, totalBytes, data, receipt, isWhole }: Part,
     previous: Part | undefined,
-    isLastResort: boolean,
   ): boolean {
     const backups = this.#senders.get(node)?.backups
     const equal = previous && Buffer.compare(data, previous.data) === 0 && backups?.get(previous.unitId)
-    const isWhole = offset === 0 && data.length === totalBytes
-    if (!equal || !isWhole || equal.bytes !== totalBytes || backups?.has(unitId) || !parseUnitId(unitId)) return false
-    const backup = { ...equal, unitId, receipt: Buffer.from(receipt).toString('hex') }
-    this.#makeRoom(backup, Infinity, isLastResort)
+    const isOnePart = offset === 0 && data.length === totalBytes
+    if (!equal || !isOnePart || equal.bytes !== totalBytes || backups?.has(unitId) || !parseUnitId(unitId)) return false
+    const backup = { ...equal, unitId, receipt: Buffer.from(receipt).toString('hex'), isWhole, isSynced: false }
+    this.#admit(backup, Infinity)
     try {
       fs.linkSync(this.pathOf(equal), this.pathOf(backup))
     } catch {
@@ -254,16 +261,24 @@ export class BackupStore {
     return true
   }
 
-  #append(node: PeerId, part: Part, keepMs: number, isLastResort: boolean): void {
-    const { unitId, offset, data, totalBytes: bytes } = part
+  #append(node: PeerId, part: Part, keepMs: number): void {
+    const { unitId, offset, data, totalBytes: bytes, isWhole } = part
     if (!parseUnitId(unitId)) throw new RoostError('MESSAGE_MALFORMED', 'the backup has an invalid unit id')
     const nowMs = Math.floor(this.#options.wallMs())
     let backup = this.#senders.get(node)?.backups.get(unitId)
     if (offset === 0) {
       const receipt = Buffer.from(part.receipt).toString('hex')
-      backup = { node, unitId, receipt, bytes, untilMs: nowMs + PARTIAL_MS_MAX, isPartial: true }
-      const { bavail, bsize } = fs.statfsSync(this.#root)
-      this.#makeRoom(backup, bavail * bsize, isLastResort)
+      backup = {
+        node,
+        unitId,
+        receipt,
+        bytes,
+        untilMs: nowMs + PARTIAL_MS_MAX,
+        isPartial: true,
+        isSynced: false,
+        isWhole,
+      }
+      this.#admit(backup, this.#freeBytes())
       this.#add(backup)
     }
     const end = offset + data.length
@@ -276,47 +291,22 @@ export class BackupStore {
     this.#senders.get(node)?.backups.set(unitId, complete)
   }
 
-  /** Removes the backup that a new one replaces, and any others that must go. If it cannot fit, removes none. */
-  #makeRoom(backup: StoredBackup, freeBytes: number, isLastResort: boolean): void {
-    const full = (): RoostError => new RoostError('DISK_FULL', `not enough space for a backup of ${backup.bytes} bytes`)
-    const { bytesMax, onLoss } = this.#options
+  /** Removes the backup that a new one replaces. Throws instead if the new one does not fit. */
+  #admit(backup: StoredBackup, freeBytes: number): void {
     const replaced = this.#senders.get(backup.node)?.backups.get(backup.unitId)
-    const cost = costOf(backup)
-    if (cost > Math.min(bytesMax, freeBytes + (replaced?.bytes ?? 0) - FREE_BYTES_MIN)) throw full()
-    const senders = [...this.#senders]
-    const excess = senders.reduce((sum, [, { bytes }]) => sum + bytes, cost) - bytesMax
-    const victims = new Set(replaced ? [replaced] : [])
-    const neededBytes = (): number => excess - totalCostOf([...victims])
-    const spares = senders.map(([node, sender]) => ({
-      node,
-      bytes: sender.bytes - sender.markedBytes,
-      backups: spareBackupsOf(sender, replaced),
-    }))
-    for (const victim of chooseVictims(spares, backup, neededBytes())) victims.add(victim)
-    const lost = isLastResort ? chooseVictims(this.#oldOnlyCopies(replaced), backup, neededBytes()) : []
-    if (neededBytes() > totalCostOf(lost)) throw full()
-    for (const victim of lost) onLoss?.(victim)
-    for (const victim of [...victims, ...lost]) this.remove(victim)
+    const roomBytes = Math.min(this.#options.bytesMax - this.#usedBytes(), freeBytes)
+    if (costOf(backup) > roomBytes + (replaced ? costOf(replaced) : 0))
+      throw new RoostError('DISK_FULL', `not enough space for a backup of ${backup.bytes} bytes`)
+    if (replaced) this.remove(replaced)
   }
 
-  #oldOnlyCopies(except: StoredBackup | undefined): Candidates<StoredBackup>[] {
-    const latestMs = this.#options.wallMs() - HANDOVER_MS_MAX
-    return Array.from(this.#senders, ([node, { backups, marks }]) => {
-      const old = [...backups.values()].filter(
-        (one) => one !== except && (marks.get(one.unitId) ?? Infinity) <= latestMs,
-      )
-      return { node, bytes: totalCostOf(old), backups: old }
-    })
+  #usedBytes(): number {
+    return [...this.#senders.values()].reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  #markPath({ node, unitId }: StoredBackup, markedMs: number): string {
-    return `${this.#root}/${node}/${unitId}-${markedMs}.only`
-  }
-
-  #mark(backup: StoredBackup, markedMs: number): void {
-    const sender = this.#senders.get(backup.node)!
-    sender.marks.set(backup.unitId, markedMs)
-    sender.markedBytes += costOf(backup)
+  #freeBytes(): number {
+    const { bavail, bsize } = fs.statfsSync(dirname(this.#root))
+    return bavail * bsize - FREE_BYTES_MIN
   }
 
   #chainFile(name: string): StateFile<ShapeOf<typeof storedChain>> {
@@ -338,7 +328,7 @@ export class BackupStore {
   }
 
   #add(backup: StoredBackup): void {
-    const sender = this.#senders.get(backup.node) ?? { bytes: 0, backups: new Map(), marks: new Map(), markedBytes: 0 }
+    const sender = this.#senders.get(backup.node) ?? { bytes: 0, backups: new Map() }
     sender.backups.set(backup.unitId, backup)
     sender.bytes += costOf(backup)
     this.#senders.set(backup.node, sender)
@@ -354,7 +344,15 @@ export class BackupStore {
     for (const name of names) if (name.endsWith(CHAIN_SUFFIX)) this.#chains.add(name.slice(0, -CHAIN_SUFFIX.length))
     const backups = names.flatMap((name): StoredBackup[] => {
       const [node = '', unitId = '', bytes, untilMs, receipt = '', part] = name.split(/[-/]/)
-      const backup = { node, unitId, receipt, bytes: Number(bytes), untilMs: Number(untilMs), isPartial: Boolean(part) }
+      const backup = {
+        node,
+        unitId,
+        receipt,
+        bytes: Number(bytes),
+        untilMs: Number(untilMs),
+        isPartial: Boolean(part),
+        isSynced: !part,
+      }
       return parseUnitId(unitId) && backup.bytes >= 0 && backup.untilMs >= 0 ? [backup] : []
     })
     const slice = new TimeSlice()
@@ -365,13 +363,6 @@ export class BackupStore {
       else fs.rmSync(this.pathOf(backup), { force: true })
       if (slice.isOver) await slice.next()
     }
-    for (const name of names) {
-      const [, node = '', unitId = '', markedMs] = MARK_NAME.exec(name) ?? []
-      if (markedMs === undefined) continue
-      const backup = this.#senders.get(node)?.backups.get(unitId)
-      if (backup && !backup.isPartial && !this.isOnlyCopy(backup)) this.#mark(backup, Number(markedMs))
-      else fs.rmSync(join(this.#root, name), { force: true })
-    }
   }
 }
 
@@ -379,13 +370,4 @@ interface Sender {
   bytes: number
   /** Oldest first. */
   readonly backups: Map<UnitId, StoredBackup>
-  /** When each of the only copies became one. */
-  readonly marks: Map<UnitId, number>
-  /** The part of `bytes` that the only copies take. */
-  markedBytes: number
-}
-
-/** Yields the backups whose workers still have the results. */
-function* spareBackupsOf({ backups, marks }: Sender, except?: StoredBackup): Generator<StoredBackup, void, void> {
-  for (const backup of backups.values()) if (backup !== except && !marks.has(backup.unitId)) yield backup
 }

@@ -1,4 +1,4 @@
-import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, BoundedMap, RoostError, type PeerId } from '../../../overlay/index.ts'
 import { SandboxResults, Selector, type BackEnd, type UnitResults } from '../../execution/index.ts'
 import { TimeSlice } from '../../data/folders/index.ts'
 import { referToInputs, type FolderService, type Piece, type Reference } from '../folders/index.ts'
@@ -23,12 +23,16 @@ import {
 } from '../../data/results/index.ts'
 import { decodeStatement, type ReadAccess, type Reading } from '../http/index.ts'
 import { unreadableEntry } from './backup-contents.ts'
-import type { BackupFile, ReadBackup } from './backup-file.ts'
+import { isDamage, type BackupFile, type ReadBackup } from './backup-file.ts'
 import type { Arrival } from './backup-receiver.ts'
 import type { BackupStore } from './backup-store.ts'
 import type { LostResults } from './lost-results.ts'
 import { NamedFiles, pathsNamedIn } from './named-files.ts'
 import { OpenBackups } from './open-backups.ts'
+
+/** The longest pause within a fetch, in which the client merges or writes. */
+const READ_PAUSE_MS = 10_000
+const READ_JOBS_COUNT_MAX = 1_000
 
 /** A request for the results of one job, with the owner's signed read request or the submission of a later job. */
 export interface ResultCall extends Reading {
@@ -48,6 +52,7 @@ export interface HeldResultsDependencies {
   readonly folders: Pick<FolderService, 'inputsOf'>
   readonly readers: ReadAccess
   readonly check: CheckStatement
+  onDamage(node: PeerId, unitId: UnitId): Promise<void>
 }
 
 /** Serves the results that are on this node, in sandboxes and in backups, to their owners. */
@@ -57,6 +62,8 @@ export class HeldResults {
   readonly #verified = new WeakMap<ResultCall, string>()
   readonly #laterJobs = new WeakMap<ResultCall, VerifiedSubmission>()
   readonly #backups = new OpenBackups()
+  /** When the results of each job's own units were last being read. */
+  readonly #readMs = new BoundedMap<JobId, number>(READ_JOBS_COUNT_MAX)
 
   constructor(dependencies: HeldResultsDependencies) {
     this.#dependencies = dependencies
@@ -73,6 +80,22 @@ export class HeldResults {
     this.#dependencies.check(decodeStatement(Buffer.from(call.statement, 'base64')), READ_ACTION, { fresh: false })
   }
 
+  /** Returns whether a job's results are being fetched, or have just been. */
+  isBeingRead(jobId: JobId): boolean {
+    return performance.now() - (this.#readMs.get(jobId) ?? -Infinity) < READ_PAUSE_MS
+  }
+
+  async *#reading(
+    results: UnitResults,
+    { name, bytes }: Pick<FileEntry, 'name' | 'bytes'>,
+    jobId: JobId,
+  ): AsyncGenerator<Uint8Array, void, void> {
+    for await (const data of results.read(name, bytes)) {
+      this.#readMs.set(submittedIdOf(jobId), performance.now())
+      yield data
+    }
+  }
+
   async *list(request: ListRequest, call: ResultCall): AsyncGenerator<ListLine, void, void> {
     const [selector, slice] = [new Selector(request), new TimeSlice()]
     for (const unitId of request.unitIds)
@@ -80,7 +103,7 @@ export class HeldResults {
         const results = await this.#open(request.node, unitId, call)
         for (const found of await selector.select(await results.entries(selector))) {
           const lacksHash = request.hashes && found.type === 'file' && !found.isOmitted && found.sha256 === undefined
-          const entry = lacksHash ? await withHash(found, results) : found
+          const entry = lacksHash ? await withHash(found, this.#reading(results, found, call.jobId)) : found
           yield { type: 'entry', unitId, entry }
           if (slice.isOver) await slice.next()
         }
@@ -107,9 +130,15 @@ export class HeldResults {
   #fileReader(node: PeerId, call: ResultCall): (file: WantedFile) => AsyncIterable<Uint8Array> {
     let last: { readonly unitId: UnitId; readonly results: Promise<UnitResults> } | undefined
     const open = (unitId: UnitId): Promise<UnitResults> => this.#open(node, unitId, call)
-    return async function* ({ unitId, name, bytes }) {
-      if (last?.unitId !== unitId) last = { unitId, results: open(unitId) }
-      yield* (await last.results).read(name, bytes)
+    const [read, { onDamage }] = [this.#reading.bind(this), this.#dependencies]
+    return async function* (file) {
+      if (last?.unitId !== file.unitId) last = { unitId: file.unitId, results: open(file.unitId) }
+      try {
+        yield* read(await last.results, file, call.jobId)
+      } catch (thrown) {
+        if (isDamage(thrown)) await onDamage(node, file.unitId)
+        throw thrown
+      }
     }
   }
 
@@ -182,8 +211,8 @@ export class HeldResults {
   }
 }
 
-function withHash(file: FileEntry, results: UnitResults): Promise<ResultEntry> {
-  return sha256Of(results.read(file.name, file.bytes)).then(
+function withHash(file: FileEntry, contents: AsyncIterable<Uint8Array>): Promise<ResultEntry> {
+  return sha256Of(contents).then(
     (sha256) => ({ ...file, sha256 }),
     (error: Error) => unreadableEntry(file, error.message),
   )

@@ -19,6 +19,11 @@ const GONE_CODES: ReadonlySet<string> = new Set([
   'UNIT_NOT_FOUND',
 ])
 
+interface Moved {
+  readonly unitId: UnitId
+  readonly replica: PeerId
+}
+
 export interface ResultRouterDependencies {
   readonly host: Pick<Host, 'self' | 'nodes'>
   readonly controllers: Pick<ControllerClient, 'ask'>
@@ -39,10 +44,10 @@ export class ResultRouter {
   }
 
   async *list(request: ListRequest, call: ResultCall): AsyncGenerator<ListLine, void, void> {
-    const { held, finder } = this.#dependencies
+    const { host, held, finder } = this.#dependencies
     if (call.caller.via === 'peer') return yield* held.list(request, call)
     const { node } = request
-    const [direct, moved] = [[] as UnitId[], [] as { readonly unitId: UnitId; readonly replica: PeerId }[]]
+    const [direct, moved] = [[] as UnitId[], [] as Moved[]]
     for (const unitId of request.unitIds) {
       const replica = await this.#replicaIfDead(node, unitId)
       if (replica === undefined) direct.push(unitId)
@@ -57,11 +62,36 @@ export class ResultRouter {
       begun.add(unitId)
       if (isGone && errorFromRecord(line.error).code === 'UNIT_NOT_FOUND') absences.set(unitId, line.error)
       if (replica !== undefined) moved.push({ unitId, replica })
+      else if (isGone && (await finder.isBlank(node, unitId))) yield { type: 'end', unitId, replica: host.self }
       else yield isGone ? { ...line, error: withoutBackup(errorFromRecord(line.error)).toJSON() } : line
     }
-    for (const [replica, units] of Map.groupBy(moved, (unit) => unit.replica))
-      for await (const line of this.#listAt(replica, { ...request, unitIds: units.map(({ unitId }) => unitId) }, call))
-        yield line.type === 'end' && absences.has(line.unitId) ? { ...line, absence: absences.get(line.unitId) } : line
+    for await (const line of this.#listBackups(request, call, moved, []))
+      yield line.type === 'end' && absences.has(line.unitId) ? { ...line, absence: absences.get(line.unitId) } : line
+  }
+
+  /** Lists units from their backups. One that fails before its first entry, as a damaged one does, gives way to another. */
+  async *#listBackups(
+    request: ListRequest,
+    call: ResultCall,
+    moved: readonly Moved[],
+    failed: readonly PeerId[],
+  ): AsyncGenerator<ListLine, void, void> {
+    for (const [replica, units] of Map.groupBy(moved, (unit) => unit.replica)) {
+      const [begun, again, except] = [new Set<UnitId>(), [] as Moved[], [...failed, replica]]
+      for await (const line of this.#listAt(
+        replica,
+        { ...request, unitIds: units.map(({ unitId }) => unitId) },
+        call,
+      )) {
+        const { unitId } = line
+        const hasFailed = line.type === 'error' && !begun.has(unitId)
+        const next = hasFailed ? await this.#dependencies.finder.replicaOf(request.node, unitId, except) : undefined
+        begun.add(unitId)
+        if (next === undefined) yield line
+        else again.push({ unitId, replica: next })
+      }
+      yield* this.#listBackups(request, call, again, except)
+    }
   }
 
   async read(request: FileRequest, call: ResultCall): Promise<AsyncIterable<Uint8Array>> {
@@ -88,11 +118,17 @@ export class ResultRouter {
         const error = asRoostError(thrown)
         if (!GONE_CODES.has(error.code)) throw thrown
         replica = await finder.replicaOf(node, unitId)
+        if (replica === undefined && (await finder.isBlank(node, unitId))) return ReadableStream.from([])
         if (replica === undefined) throw withoutBackup(error)
       }
     if (replica === host.self) return ReadableStream.from((await held.backup(node, unitId, call)).log(stream, from))
     const path = `/units/${unitId}/backup/output?node=${node}&stream=${stream}&from=${from}`
     return bodyOf(await controllers.ask(replica, path, forwardedInit(call)))
+  }
+
+  /** Lists the holders of a unit's backup that may be worth waiting for. Returns undefined if the log cannot tell. */
+  silentHoldersOf(node: PeerId, unitId: UnitId): Promise<PeerId[] | undefined> {
+    return this.#dependencies.finder.silentHoldersOf(node, unitId)
   }
 
   /** Looks for a backup first if a node is known to be down, because dialling it can take many seconds. */

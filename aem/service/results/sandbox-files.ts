@@ -8,7 +8,7 @@ import { isOutage, type AbsentHolders, type RemoteJobs } from '../peers/index.ts
 import type { ResultRouter } from './result-router.ts'
 
 export interface SandboxFilesDependencies {
-  readonly router: Pick<ResultRouter, 'list' | 'read'>
+  readonly router: Pick<ResultRouter, 'list' | 'read' | 'silentHoldersOf'>
   readonly remoteJobs: Pick<RemoteJobs, 'look'>
   readonly holders: AbsentHolders
 }
@@ -44,11 +44,12 @@ export class SandboxFiles {
     const submission = Buffer.from(encodeStatement(statement!)).toString('base64')
     const call = { jobId, submission, signal, caller: { via: 'process' } } as const
     const { node, unitId } = await this.#find(file)
+    const waitAfter = async (error: RoostError | undefined): Promise<HoldersDown | undefined> =>
+      holders.ofResults(what, node, error, await router.silentHoldersOf(node, unitId))
     let found: ResultEntry | undefined
     let last: (ListLine & { readonly type: 'end' }) | undefined
     for await (const line of router.list({ node, unitIds: [unitId], paths: [name] }, call)) {
-      if (line.type === 'error')
-        throw holders.ofResults(what, node, errorFromRecord(line.error)) ?? errorFromRecord(line.error)
+      if (line.type === 'error') throw (await waitAfter(errorFromRecord(line.error))) ?? errorFromRecord(line.error)
       if (line.type === 'end') last = line
       else if (line.entry.name === name) found = line.entry
     }
@@ -59,7 +60,7 @@ export class SandboxFiles {
       // A backup has neither inputs nor caches, and may have had no room for the file.
       const absence = record === undefined ? undefined : errorFromRecord(record)
       const reason = `${absence?.message ?? 'its node has been removed'}, and the backup does not have the file`
-      throw holders.ofResults(what, node, absence) ?? new RoostError('RESULTS_UNAVAILABLE', reason)
+      throw (await waitAfter(absence)) ?? new RoostError('RESULTS_UNAVAILABLE', reason)
     }
     const { bytes } = found
     async function* read(): AsyncGenerator<Uint8Array, void, void> {

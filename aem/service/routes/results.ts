@@ -62,6 +62,13 @@ export const routes = {
     request: { params },
     responses: json(backupStatusSchema, 'What is still missing'),
   }),
+  fetched: route('POST /jobs/{id}/results/fetched', {
+    summary: 'Record that the results of an ended job have been fetched, and need no second holder (owner only)',
+    ...AS_READER,
+    audit: { when: 'refused' },
+    request: { headers, params },
+    responses: json(z.object({}), 'Accepted'),
+  }),
   store: route('POST /result-backups', {
     summary: 'Store backups of the units that the calling node ran (peers only)',
     access: { callers: ['peer'] },
@@ -77,10 +84,10 @@ export const routes = {
     access: { callers: ['peer'] },
     responses: json(z.object({}), 'Stored'),
   }),
-  markOnlyCopies: route('POST /result-backups/only', {
-    summary: 'Protect the backups of units whose results the calling node is about to delete (peers only)',
+  backupRoom: route('POST /result-backups/room', {
+    summary: 'Check that a backup of a given size would fit (peers only)',
     access: { callers: ['peer'] },
-    responses: json(z.object({}), 'On disk'),
+    responses: json(z.object({}), 'It fits'),
   }),
   readBackup: route('POST /result-backups/read', {
     summary: 'Stream a backup (only for the node that it is being offered to)',
@@ -142,6 +149,12 @@ export function resultRoutes({ results }: RouteHandlers) {
     .openapi(routes.flush, async (context) =>
       context.json({ pendingCount: await results.flush(fullId(context.req.valid('param')), requestOf(context)) }, 200),
     )
+    .openapi(routes.fetched, async (context) => {
+      const call = { ...requestOf(context), jobId: fullId(context.req.valid('param')) }
+      results.held.requireSigned(call)
+      await results.noteFetched(call.jobId, call)
+      return context.json({}, 200)
+    })
     .openapi(routes.store, async (context) => {
       await results.receive(context.req.raw, context.env.caller)
       return context.json({}, 200)
@@ -154,8 +167,8 @@ export function resultRoutes({ results }: RouteHandlers) {
       await results.takeOver(context.req.raw, context.env.caller)
       return context.json({}, 200)
     })
-    .openapi(routes.markOnlyCopies, async (context) => {
-      await results.markOnlyCopies(context.req.raw, context.env.caller)
+    .openapi(routes.backupRoom, async (context) => {
+      await results.requireRoom(context.req.raw, context.env.caller)
       return context.json({}, 200)
     })
     .openapi(routes.readBackup, async (context) => {

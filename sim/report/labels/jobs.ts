@@ -109,6 +109,7 @@ export const JOB_SECTIONS: Readonly<Record<string, SectionStyle>> = {
     labels: {
       ...OUTCOME_LABELS,
       completed: ['Jobs completed', 'count'],
+      resultsLost: ['Lost after their end, with their results', 'count'],
       restarted: ['Completed after a restart', 'count'],
       delay: ['Time to complete over run time', 'ratio'],
       localShare: ["Expected share on the submitter's own machine", 'share'],

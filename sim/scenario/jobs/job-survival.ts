@@ -1,9 +1,11 @@
+import type { JobId } from '../../../aem/protocol/index.ts'
 import type { PeerId } from '../../../overlay/env/index.ts'
 import { asRoostError } from '../../../overlay/error/index.ts'
+import type { Simulation } from '../../engine/index.ts'
 import { ALWAYS, JobNodes, userId } from '../../jobs/index.ts'
 import { quantile } from '../../metrics/index.ts'
 import { drawsFor } from '../../population/index.ts'
-import { JOB_ASSUMPTIONS } from '../assumptions.ts'
+import { SHARED_DIRECTORY } from '../assumptions.ts'
 import { Series } from '../measurements/series.ts'
 import { CYCLE_MS, runCycles } from '../phases/cycles.ts'
 import type { Scenario, ScenarioContext, Sections } from '../scenario.ts'
@@ -21,6 +23,7 @@ const CHECK_MS = 60_000
 /**
  * Every machine leaves for good and without warning after an exponentially distributed session, and a new one takes its
  * place. Users submit jobs with the default settings from their own machines, and move to another once theirs has left.
+ * A job counts only if a machine that is up has its results when its user comes for them, one run time after its end.
  */
 export const jobSurvival: Scenario = {
   name: 'job-survival',
@@ -37,7 +40,11 @@ export const jobSurvival: Scenario = {
     loss: '',
     discovery: 'gossip',
   },
-  assumptions: [...JOB_ASSUMPTIONS, 'A new machine replaces each one that leaves, at once.'],
+  assumptions: [
+    SHARED_DIRECTORY,
+    'Jobs have no inputs to copy. Their results take up to 1.5 s, and always fit.',
+    'A new machine replaces each one that leaves, at once.',
+  ],
   play: playSurvival,
 }
 
@@ -49,7 +56,8 @@ async function playSurvival(context: ScenarioContext): Promise<Sections> {
       settings.workloadFile !== undefined &&
       `${settings.workloadFile}: only the number of jobs was used. Each job takes one core for --runtime.`,
   )
-  const nodes = new JobNodes(simulation)
+  const nodes = new JobNodes(simulation, {}, { hasResults: true })
+  const unfetchable = fetchResults(simulation, nodes, runMs)
   const grid = await buildJobGrid(context, nodes)
   for (const [name, check] of Object.entries(ALWAYS))
     simulation.invariant(name, () => check(nodes), { everyMs: CHECK_MS })
@@ -77,10 +85,14 @@ async function playSurvival(context: ScenarioContext): Promise<Sections> {
   })
   await simulation.run(SUBMIT_MS)
   await waitForOutcomes(context, nodes, { boundMs: WAIT_FACTOR * Math.max(runMs, CHECK_MS), onStep: () => {} })
+  await simulation.run(runMs)
   simulation.require('no internal error occurs', nodes.internalError === undefined, nodes.internalError ?? '')
 
   const accepted = [...nodes.acknowledged]
-  const counts = countOutcomes(nodes.acknowledged.keys(), nodes)
+  const ended = countOutcomes(nodes.acknowledged.keys(), nodes)
+  const hasCompleted = (id: JobId): boolean => outcomeOf(id, nodes) === 'completed'
+  const resultsLost = accepted.filter(([id]) => hasCompleted(id) && unfetchable.has(id)).length
+  const counts = { ...ended, completed: ended.completed - resultsLost, lost: ended.lost + resultsLost, resultsLost }
   const controlled = nodes.controlledOrigins()
   const waitingCount = accepted.filter(
     ([id, origin]) => controlled.has(origin) && nodes.survivingView(id)?.state === 'queued',
@@ -90,7 +102,9 @@ async function playSurvival(context: ScenarioContext): Promise<Sections> {
       waitingCount > 0 &&
       `Stranded jobs that were only waiting for a free core: ${waitingCount}. Use a smaller --workload, or more --nodes.`,
   )
-  const completed = accepted.flatMap(([id]) => (outcomeOf(id, nodes) === 'completed' ? nodes.survivingView(id)! : []))
+  const completed = accepted.flatMap(([id]) =>
+    hasCompleted(id) && !unfetchable.has(id) ? nodes.survivingView(id)! : [],
+  )
   const delays = completed.map(({ submittedAtMs, endedAtMs }) => (endedAtMs! - submittedAtMs) / runMs)
   return {
     survival: {
@@ -106,6 +120,20 @@ async function playSurvival(context: ScenarioContext): Promise<Sections> {
       series: series.document,
     },
   }
+}
+
+/** Looks for each job's results some time after its end. Returns the jobs that have none then, which it keeps adding to. */
+function fetchResults(simulation: Simulation, nodes: JobNodes, delayMs: number): ReadonlySet<JobId> {
+  const unfetchable = new Set<JobId>()
+  const isOnLiveMachine = (unitId = ''): boolean =>
+    nodes.results!.holdersOf(unitId).some((id) => nodes.services.has(id))
+  nodes.onEnded = ({ id, units }) => {
+    unfetchable.add(id)
+    simulation.act(delayMs, () => {
+      if (units.every(({ unitId }) => isOnLiveMachine(unitId))) unfetchable.delete(id)
+    })
+  }
+  return unfetchable
 }
 
 /** Ends each machine's session with a power cut, for as long as the simulation runs. */

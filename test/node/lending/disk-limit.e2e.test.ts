@@ -18,7 +18,7 @@ test('results above the disk limit move to a machine with room, or stay if there
   const produce = async (bytes: number): Promise<{ id: string; isOnWorker(): boolean }> => {
     const name = randomBytes(4).toString('hex')
     const command = ['sh', '-c', `head -c ${bytes} /dev/urandom >${name}`]
-    const { id } = await submitter.json('run', '-d', '--where', 'Name == "n2"', '--out', name, '--', ...command)
+    const { id } = await submitter.json('run', '-d', '--rank', 'Name == "n2"', '--out', name, '--', ...command)
     await submitter.json('wait', id)
     const files = (): string[] =>
       readdirSync(join(worker.dataDir, 'plugins/aem/units'), { recursive: true }).map(String)
@@ -35,8 +35,8 @@ test('results above the disk limit move to a machine with room, or stay if there
   ])
   // The holder now has the only copy, and moves it on when its own limit falls.
   const isHeld = (machine: Machine): boolean =>
-    readdirSync(join(machine.dataDir, 'plugins/aem/backups'), { recursive: true }).some((name) =>
-      new RegExp(`${small.id}.*\\.only$`).test(String(name)),
+    readdirSync(join(machine.dataDir, 'plugins/aem/backups'), { recursive: true }).some(
+      (name) => Number(new RegExp(`${small.id}[^-]*-(\\d+)-`).exec(String(name))?.[1]) > 8 * MIB,
     )
   expect(isHeld(roomy)).toBe(true)
   await submitter.json('node', 'offer', '--disk', '150MiB')

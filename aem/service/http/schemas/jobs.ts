@@ -54,6 +54,18 @@ const expiresAtMs = z
 
 const parent = jobId.optional().openapi({ description: 'The job that submitted this one.' })
 
+const results = z
+  .object({
+    holders: z.array(peer).readonly(),
+    singleCount: z.int().openapi({ description: 'The units whose results have no second holder.' }),
+    lostCount: z.int().openapi({ description: 'The units whose results have expired, or whose holders are gone.' }),
+    expiresAtMs: z.number().optional(),
+    hasFiles: z.boolean(),
+    isFetched: z.boolean(),
+  })
+  .optional()
+  .openapi({ description: 'Where the output and files of the finished units are, if they have left any.' })
+
 export const jobSchema = z
   .object({
     id: answeredJobId,
@@ -138,6 +150,7 @@ export const jobSchema = z
     startedAtMs: z.number().optional(),
     endedAtMs: z.number().optional(),
     exitCode: z.int().optional(),
+    results,
     lastNumber: z.int(),
     isStale,
     staleReason: z
@@ -187,6 +200,7 @@ const jobSummarySchema = z
         description: 'With `placedOn`: how many nodes the job occupies or, if it has ended, ran on, and some of them.',
       }),
     estimate: estimateSchema.optional(),
+    results,
     perUnit: z
       .object({ cores: count, gpus: count })
       .optional()
@@ -212,6 +226,10 @@ export const jobListSchema = z
     unreached: z.array(unreachedNode).openapi({
       description: 'Unreachable nodes that may control more matching jobs.',
     }),
+    expiring: z
+      .array(z.object({ id: jobId, atMs: z.number() }))
+      .optional()
+      .openapi({ description: "The caller's jobs whose unfetched files expire within a week, whatever the filters." }),
     isWhole: z.boolean().openapi({ description: 'False if the list has only the newest of the matching jobs.' }),
     logs: z
       .array(z.object({ home: peer, replicas: z.array(peer), hasLeader: z.boolean(), isControlled: z.boolean() }))

@@ -41,6 +41,7 @@ test('output continues from the worker where its backup broke off', async () => 
   const logs = { offset: 0, stdout: { from: 0, to: 7 }, stderr: { from: 0, to: 0 } }
   const offer = { unitId, receipt, logs, owner: 'owner', bytes: 7, keepMs: 1_000, isComplete: true }
   const accepting = receiver.accept('A', offer, signal).catch(({ code }) => code)
+  await vi.waitUntil(() => receiver.find('A', unitId))
   const query = { stream: 'stdout', from: 0, follow: true } as const
   const output = (await remote.output({ node: 'A', unitId, stream: 'stdout' }, query, { signal } as never)).values()
   expect(String((await output.next()).value)).toBe('one ')

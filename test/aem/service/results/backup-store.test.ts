@@ -18,12 +18,18 @@ beforeEach(() => {
 })
 
 function put(node: string, index: number, fields: object = {}, keepMs = 5_000): Promise<void> {
-  const part = { unitId: `${'a'.repeat(26)}.1.${index}`, totalBytes: 1, offset: 0, data: Buffer.from('x') }
+  const part = {
+    unitId: `${'a'.repeat(26)}.1.${index}`,
+    totalBytes: 1,
+    offset: 0,
+    data: Buffer.from('x'),
+    isWhole: true,
+  }
   return store.put(node, { keepMs, parts: [{ ...part, receipt: new Uint8Array(64), ...fields }] })
 }
 
-const stored = async (): Promise<string[]> =>
-  (await store.find(() => true)).map(({ node, unitId }) => node + unitId.at(-1))
+const nameOf = ({ node, unitId }): string => node + unitId.at(-1)
+const stored = async (): Promise<string[]> => (await store.find(() => true)).map(nameOf)
 
 test('backups survive a restart, and expire with the shorter retention of the two nodes', async () => {
   await put('A', 0, {}, 500)
@@ -37,11 +43,24 @@ test('backups survive a restart, and expire with the shorter retention of the tw
   expect(treeOf(root)).toEqual({})
 })
 
-test('a node that fills the store displaces only its own oldest backups', async () => {
+test('a full store deletes nothing, and proposes the oldest backups of the node that uses the most', async () => {
   await put('A', 0)
-  for (const index of [1, 2, 3, 4, 5]) await put('B', index)
-  await expect(put('C', 6, { totalBytes: 256 * 1024 })).rejects.toMatchObject({ code: 'DISK_FULL' })
-  expect(await stored()).toEqual(['A0', 'B3', 'B4', 'B5'])
+  for (const index of [1, 2, 3]) await put('B', index)
+  await expect(put('B', 4)).rejects.toMatchObject({ code: 'DISK_FULL' })
+  const victims = async (node: string, bytes: number, except = ''): Promise<string[]> =>
+    (await store.victimsFor(node, bytes, ({ unitId }) => unitId.at(-1) !== except)).map(nameOf)
+  expect([await victims('B', 65_536), await victims('A', 65_536, '1')]).toEqual([['B1'], ['B2']])
+  expect([await victims('C', 256 * 1024), await stored()]).toEqual([[], ['A0', 'B1', 'B2', 'B3']])
+})
+
+test('a backup is replaced only by a larger one, or by a whole one if it has gaps', async () => {
+  const text = (value: string, isWhole = true) =>
+    put('A', 0, { data: Buffer.from(value), totalBytes: value.length, isWhole })
+  await text('part', false)
+  await text('all')
+  await text('ALL')
+  await text('a', false)
+  expect(Object.values(treeOf(root))).toEqual(['all'])
 })
 
 test('a backup counts only once all its parts have arrived in order', async () => {
@@ -54,13 +73,13 @@ test('a backup counts only once all its parts have arrived in order', async () =
 })
 
 test('equal backups are replaced independently', async () => {
-  const part = { totalBytes: 1, offset: 0, data: Buffer.from('x'), receipt: new Uint8Array(64) }
+  const part = { totalBytes: 1, offset: 0, data: Buffer.from('x'), receipt: new Uint8Array(64), isWhole: true }
   await store.put('A', {
     keepMs: 500,
     parts: [0, 1, 2].map((at) => ({ ...part, unitId: `${'a'.repeat(26)}.1.${at}` })),
   })
-  await put('A', 1, { data: Buffer.from('y') })
-  expect(Object.values(treeOf(root)).sort()).toEqual(['x', 'x', 'y'])
+  await put('A', 1, { data: Buffer.from('yy'), totalBytes: 2 })
+  expect(Object.values(treeOf(root)).sort()).toEqual(['x', 'x', 'yy'])
 })
 
 test('refuses a unit id that is a path, and a limit that is not a size', async () => {
@@ -68,50 +87,10 @@ test('refuses a unit id that is a path, and a limit that is not a size', async (
   expect(() => resultSettingsOf({ config: { resultBackup: 'lots' } })).toThrow('plugins.aem.resultBackup')
 })
 
-const unit = (index: number): string => `${'a'.repeat(26)}.1.${index}`
-
-test('only copies outlast newer backups and a restart, and give way only to a last resort after a day', async () => {
-  const DAY = 24 * 3_600_000
-  const lost: string[] = []
-  const options = {
-    bytesMax: 256 * 1024,
-    keepMs: 9 * DAY,
-    wallMs: () => nowMs,
-    onLoss: ({ unitId }) => lost.push(unitId),
-  }
-  const send = (index: number, isLastResort = false, data = Buffer.from(`${index}`)) =>
-    store.put('A', {
-      keepMs: 9 * DAY,
-      isLastResort,
-      parts: [{ unitId: unit(index), totalBytes: data.length, offset: 0, data, receipt: new Uint8Array(64) }],
-    })
-  store = new BackupStore(root, options)
-  for (const index of [0, 1, 2, 3]) await send(index)
-  await store.markOnlyCopies('A', [unit(0), unit(1)])
-  store = new BackupStore(root, options)
-  for (const index of [4, 5]) await send(index)
-  expect((await stored()).sort()).toEqual(['A0', 'A1', 'A4', 'A5'])
-  await expect(store.markOnlyCopies('A', [unit(2)])).rejects.toMatchObject({ code: 'DISK_FULL' })
-  nowMs = DAY - 1
-  await store.markOnlyCopies('A', [unit(4), unit(5)])
-  await expect(send(6, true)).rejects.toMatchObject({ code: 'DISK_FULL' })
-  nowMs = DAY
-  await expect(send(6)).rejects.toMatchObject({ code: 'DISK_FULL' })
-  await expect(send(6, true, Buffer.alloc(200_000))).rejects.toMatchObject({ code: 'DISK_FULL' })
-  expect([lost, (await stored()).length]).toEqual([[], 4])
-  await send(6, true)
-  expect([lost, (await stored()).sort()]).toEqual([[unit(0)], ['A1', 'A4', 'A5', 'A6']])
-  nowMs = 10 * DAY
-  await store.sweep()
-  expect(treeOf(root)).toEqual({})
-})
-
-test('a lowered limit removes other backups, and leaves the only copies to be moved', async () => {
+test('a lowered limit keeps the needed backups first, and then the newest', async () => {
   for (const index of [0, 1, 2, 3]) await put('A', index, {}, 100 + index)
-  await store.markOnlyCopies('A', [unit(0), unit(1)])
-  store = new BackupStore(root, { bytesMax: 64 * 1024, keepMs: 1_000, wallMs: () => nowMs })
-  expect((await store.trim()).map(({ unitId }) => unitId)).toEqual([unit(0)])
-  expect(await stored()).toEqual(['A0', 'A1'])
+  store = new BackupStore(root, { bytesMax: 128 * 1024, keepMs: 1_000, wallMs: () => nowMs })
+  expect((await store.excess(({ unitId }) => unitId.endsWith('0'))).map(nameOf)).toEqual(['A2', 'A1'])
 })
 
 test('a backup that a power cut has truncated does not count', async () => {

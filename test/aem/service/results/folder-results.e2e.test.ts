@@ -98,7 +98,7 @@ test('get does not pass off the results of an unfinished array as complete', asy
 })
 
 test('in a grid of two, results survive the node that submitted and ran the job', async () => {
-  const job = { run: 'echo $ROOST_ARRAY_INDEX | tee out', array: '1-2', where: 'Name == "n1"' }
+  const job = { run: 'echo $ROOST_ARRAY_INDEX | tee out', array: '1-2', rank: 'Name == "n1"' }
   writeFileSync(join(project, 'job.json'), JSON.stringify(job))
   const id = (await roost('submit', 'job.json')).stdout.trim()
   expect(await roost('wait', id)).toMatchObject({ status: 0, stderr: '' })

@@ -1,5 +1,7 @@
+import { fromString } from 'uint8arrays/from-string'
+import { toString } from 'uint8arrays/to-string'
 import { shape, type PeerId, type Runtime, type ShapeOf } from '../../../overlay/index.ts'
-import type { JobId } from '../../protocol/index.ts'
+import type { JobId } from '../base/index.ts'
 
 /** The signature context of a worker's receipt, which signs `[job, holder]`. */
 export const RECEIPT_CONTEXT = 'roost/result-backup/1'
@@ -25,7 +27,8 @@ interface Subject {
 export function isChainTo(holder: PeerId, chain: ReceiptChain, subject: Subject, crypto: Runtime['crypto']): boolean {
   const { jobId, node } = subject
   const isValid = (link: ReceiptChain[number], at: number): boolean => {
-    const signature = Buffer.from(link.receipt, 'hex')
+    if (!/^([0-9a-f]{2})+$/.test(link.receipt)) return false
+    const signature = fromString(link.receipt, 'hex')
     if (at === 0) return crypto.verify(node, RECEIPT_CONTEXT, [jobId, link.holder], signature)
     return crypto.verify(chain[at - 1]!.holder, HANDOVER_CONTEXT, [jobId, node, link.holder], signature)
   }
@@ -39,6 +42,6 @@ export function extendChain(
   { jobId, node }: Subject,
   crypto: Runtime['crypto'],
 ): ReceiptChain {
-  const receipt = Buffer.from(crypto.sign(HANDOVER_CONTEXT, [jobId, node, holder])).toString('hex')
+  const receipt = toString(crypto.sign(HANDOVER_CONTEXT, [jobId, node, holder]), 'hex')
   return [...chain, { holder, receipt }]
 }
