@@ -35,7 +35,7 @@ const SCHEDULER_LAYERS = {
   policy: 'base jobspec model ports',
   quota: 'base jobspec model ports log',
   why: 'base scheduling jobspec model ports reservations',
-  custody: 'base jobspec model ports policy log why placement',
+  custody: 'base jobspec model actions ports policy log why placement',
   worker: 'base scheduling jobspec model actions ports policy quota reservations why',
   placement: 'base scheduling jobspec model actions ports policy quota log why',
   controller: 'base jobspec model actions ports policy quota log why placement custody',

@@ -36,7 +36,7 @@ import { INPUT_BYTES_MAX, withFolder, type InputSource, type JobWithInputs } fro
 import { leftOutNotes, type LeftOut } from './left-out.ts'
 import { refuseStrayPlaceholders } from './stray-placeholders.ts'
 import { encodeStatement } from './statement.ts'
-import { encodeSecrets, type JobSecrets, type RegistryLogin } from '../secrets/index.ts'
+import { sealBody, secretsInputs, splitGrants, type JobSecrets, type RegistryLogin } from '../secrets/index.ts'
 import { mapForSite } from './mappings.ts'
 import { withQueue } from './queues.ts'
 import { withAccessList } from './reservation-name.ts'
@@ -132,8 +132,8 @@ export function requireSelfContained(
 
 async function sendJob(context: SubmitContext, given: Submittable): Promise<SubmittedJob> {
   const job = await withFolder(context, given)
-  const { statement, files } = await signJob(context, job)
-  const content = contentOf(encodeStatement(statement), files)
+  const { statement, jobKey, files } = await signJob(context, job)
+  const content = contentOf(encodeStatement({ ...statement, ...(jobKey && { jobKey }) }), files)
   const submitted = await requestJson<Submitted>(context, '/jobs', { method: 'POST', ...content })
   return { ...submitted, ...(job.leftOut && { leftOut: job.leftOut }) }
 }
@@ -153,20 +153,25 @@ export async function submitFromDirectory(
   return { ...submitted, warnings: [...leftOutNotes(leftOut), ...(submitted.lacks?.split('\n') ?? [])] }
 }
 
-/** Reads a job's input files and signs its submission, without sending it. */
-export async function signJob(
-  context: SubmitContext,
-  submittable: Submittable,
-): Promise<{ readonly statement: SignedStatement; readonly files: readonly ReadInput[] }> {
+interface SignedJob {
+  readonly statement: SignedStatement
+  /** The key to the sealed part, for the submit node. */
+  readonly jobKey?: Uint8Array
+  readonly files: readonly ReadInput[]
+}
+
+/** Reads a job's input files, and seals and signs its submission, without sending it. */
+export async function signJob(context: SubmitContext, submittable: Submittable): Promise<SignedJob> {
   const { raw: given, inputs, key, contentDigest, commit, volumes, secrets, registryLogin, onSigned } = submittable
   const job = (await context.resumesJobs?.()) ? withResume(given) : given
   const raw = secrets ? mergeFields(job as JobFields, { secrets: Object.keys(secrets).toSorted() }) : job
   const description = readDescription(raw)
   const variables = secretValues(description, secrets)
-  const files = [...(await readInputs(inputs)), ...secretsInputs({ variables, registry: registryLogin })]
+  const staged = await readInputs(inputs)
+  const { loans, volumeKeys } = splitGrants(await grantVolumes(context, volumes ?? volumesOf(description)))
+  const files = [...staged, ...secretsInputs({ variables, registry: registryLogin, volumeKeys })]
   const fingerprint =
     submittable.fingerprint ?? (contentDigest && fingerprintOf(raw as JobFields, files, contentDigest))
-  const grants = await grantVolumes(context, volumes ?? volumesOf(description))
   // The signature binds the job to the node that will control it.
   const controller = await (context.submitNode ?? context.node)()
   const grant = description.children && (await context.sign(GRANT_ACTION, grantBodyOf(description, controller)))
@@ -177,7 +182,7 @@ export async function signJob(
       serviceGrant: (await context.sign(SERVE_ACTION, {
         controller,
         name: service.name,
-        volumes: grants.map(({ volume }) => volume),
+        volumes: loans.map(({ volume }) => volume),
       })) as unknown as Plain,
     }),
     ...(!submittable.hasFormerDefaults && { format: SUBMISSION_FORMAT }),
@@ -186,11 +191,14 @@ export async function signJob(
     ...(key !== undefined && { key }),
     ...(fingerprint !== undefined && { fingerprint }),
     ...(commit !== undefined && { commit }),
-    ...(grants.length > 0 && { loans: grants }),
+    ...(loans.length > 0 && { loans }),
     ...(grant && { grant: grant as unknown as Plain }),
   }
   onSigned?.(raw, body.inputs)
-  return { statement: await context.sign(SUBMIT_ACTION, body), files }
+  // A reservation runs nothing, so all of it is outline.
+  if (description.reserve) return { statement: await context.sign(SUBMIT_ACTION, body), files }
+  const sealed = sealBody(body)
+  return { statement: await context.sign(SUBMIT_ACTION, sealed.body), jobKey: sealed.key, files }
 }
 
 /** Hashes a job with a snapshot, whose own hash also covers file times. Other jobs are compared as they are sent. */
@@ -340,17 +348,4 @@ function secretValues(
   }
   for (const name of unknown) values.set(name, process.env[name]!)
   return Object.fromEntries(values)
-}
-
-interface SecretsInput {
-  readonly name: string
-  readonly bytes: Uint8Array<ArrayBuffer>
-  readonly sha256: string
-}
-
-/** Returns the input that carries a job's secrets, or nothing if it has none. */
-function secretsInputs(secrets: JobSecrets): SecretsInput[] {
-  if (Object.keys(secrets.variables).length === 0 && !secrets.registry) return []
-  const bytes = encodeSecrets(secrets)
-  return [{ name: SECRETS_INPUT, bytes, sha256: hash('sha256', bytes) }]
 }

@@ -4,8 +4,15 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import { TimeSlice } from '../data/folders/index.ts'
-import { hasVolumeKeys, withoutVolumeKeys, type InputFile } from '../protocol/index.ts'
-import { decodeSecrets, requireCipher, SECRETS_BYTES_MAX, type DiskCipher, type JobSecrets } from '../secrets/index.ts'
+import { hasVolumeKeys, withoutVolumeKeys, withVolumeKeys, type InputFile } from '../protocol/index.ts'
+import {
+  decodeSecrets,
+  requireCipher,
+  SECRETS_BYTES_MAX,
+  volumeKeysOf,
+  type DiskCipher,
+  type JobSecrets,
+} from '../secrets/index.ts'
 import { removeMountKeys } from './mounts/index.ts'
 import { mergedDirectoriesIn } from './results/index.ts'
 import { INPUTS_TIMEOUT_MS, type FetchInput } from './staging/index.ts'
@@ -37,6 +44,13 @@ export async function fetchSecrets(
     throw new RoostError('UNIT_FAILED', "the job's secrets differ from what was submitted")
   await writeFile(join(directory.path, SECRETS_FILE), requireCipher(cipher).encrypt(bytes), { mode: 0o600 })
   return decodeSecrets(bytes)
+}
+
+/** Gives a unit's grants the keys among its secrets. They stay in its directory until `removeSecrets`. */
+export async function addVolumeKeys(unit: Unit, directory: UnitDirectory): Promise<void> {
+  if (!unit.secrets?.volumeKeys) return
+  unit.order = withVolumeKeys(unit.order, volumeKeysOf(unit.secrets))
+  await directory.rewriteOrder(unit.order)
 }
 
 /** Reads the copy that `fetchSecrets` stored. */

@@ -12,6 +12,7 @@ import {
   type UnitOrder,
   type EarlierFiles,
   principalOf,
+  withVolumeKeys,
 } from '../protocol/index.ts'
 import { confinedPrefix, Confinements, hasHostNetwork, transferLimitsOf, type ResidentUnits } from './confinement.ts'
 import { UnitFolders, type FolderAccess } from './folders/index.ts'
@@ -53,8 +54,8 @@ import { supervise, type ModuleCatalog, type StepService } from './tasks/index.t
 import { requireNotCancelled, type Unit } from './unit.ts'
 import { UnitDirectory, RUNNER_NAME } from './unit-directory.ts'
 import { UnitSocket } from './unit-socket.ts'
-import type { DiskCipher } from '../secrets/index.ts'
-import { fetchSecrets, readSecrets } from './unit-secrets.ts'
+import { volumeKeysOf, type DiskCipher } from '../secrets/index.ts'
+import { addVolumeKeys, fetchSecrets, readSecrets } from './unit-secrets.ts'
 import { readBuiltEnvironment, type Environments } from './environments/index.ts'
 import { recordBaseline, restoreBaseline } from './results/index.ts'
 import { hostViewOf, readMountRecord, UnitMounts } from './mounts/index.ts'
@@ -184,9 +185,8 @@ export class UnitSetup {
     const { items, secrets } = unit.order
     const { signal } = unit.preparation
     if (items) unit.order = await waitForHolders(unit, signal, () => this.items.fillIn(unit.order, items, signal))
-    const { order } = unit
-    unit.confinement = this.#confinements.confine(order)
-    const directory = UnitDirectory.create(this.#dependencies.root, order, {
+    unit.confinement = this.#confinements.confine(unit.order)
+    const directory = UnitDirectory.create(this.#dependencies.root, unit.order, {
       name: unit.runner && RUNNER_NAME,
       isNested: !unit.confinement,
     })
@@ -195,6 +195,8 @@ export class UnitSetup {
       unit.secrets = await waitForHolders(unit, signal, () =>
         fetchSecrets(unit, { input: secrets, directory }, this.#dependencies),
       )
+    await addVolumeKeys(unit, directory)
+    const { order } = unit
     if (order.folder) await this.folders.prepare(unit)
     if (order.saved || order.checkpoint?.from) await this.#restore(unit)
     else await this.#fetchInputs(unit)
@@ -397,6 +399,8 @@ export class UnitSetup {
       // An ended unit may have lost its secrets already.
       if (unit.order.secrets && unit.directory && !unit.directory.readExit())
         unit.secrets = readSecrets(unit.directory, cipher)
+      // An element that took over a runner has stored its order without them.
+      if (unit.secrets) unit.order = withVolumeKeys(unit.order, volumeKeysOf(unit.secrets))
     } catch (cause) {
       log.warn({ unit: unit.order.unitId, cause }, 'failed to restore the variables of a unit')
     }

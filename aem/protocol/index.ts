@@ -163,6 +163,7 @@ export {
   type UnitEvent,
   hasVolumeKeys,
   withoutVolumeKeys,
+  withVolumeKeys,
   type UnitOrder,
   type UnitStatus,
   type UnitView,
@@ -418,10 +419,35 @@ export {
   applyQueue,
   requireWithinQueue,
 } from './policy/index.ts'
-export { OVERLAY_ROOT, overlayPathFault, type Overlay } from './jobspec/index.ts'
+export {
+  outlineOf,
+  OVERLAY_ROOT,
+  overlayPathFault,
+  variantsOf,
+  VOLUMES_COUNT_MAX,
+  type Overlay,
+} from './jobspec/index.ts'
+export {
+  commitOf,
+  inputFiles,
+  JOB_KEY_BYTES,
+  keyWrap,
+  keyWraps,
+  openBody,
+  sealedOf,
+  splitBody,
+  wholeBodyOf,
+  type KeyWrap,
+  type SealCipher,
+  type Sealed,
+  type SignedBody,
+} from './model/index.ts'
+export type { KeyedJob } from './ports/index.ts'
+export { requireSameJob } from './log/index.ts'
 export {
   CHILD_ACTIONS,
   childBodyOf,
+  childGrantsOf,
   countersign,
   GRANT_ACTION,
   grantBodyOf,

@@ -1,5 +1,6 @@
-import { randomBytes } from 'node:crypto'
-import { RoostError, shape } from '../../overlay/index.ts'
+import { hash, randomBytes } from 'node:crypto'
+import { RoostError, shape, type KeyedVolumeGrant, type VolumeGrant } from '../../overlay/index.ts'
+import { SECRETS_INPUT, VOLUMES_COUNT_MAX } from '../protocol/index.ts'
 
 /** Everything that a job needs but that must stay out of its description. It travels as the input `SECRETS_INPUT`. */
 export interface JobSecrets {
@@ -7,6 +8,8 @@ export interface JobSecrets {
   readonly variables: Readonly<Record<string, string>>
   /** The login for the registry of the job's image. Only the daemon uses it. */
   readonly registry?: RegistryLogin | undefined
+  /** The keys of the job's encrypted volumes, in base64. */
+  readonly volumeKeys?: Readonly<Record<string, string>> | undefined
 }
 
 export interface RegistryLogin {
@@ -25,6 +28,7 @@ const text = shape.text(VALUE_BYTES_MAX)
 const secretsShape = shape.record({
   variables: shape.table(text, { countMax: SECRETS_BYTES_MAX, keyCharsMax: VALUE_BYTES_MAX }),
   registry: shape.optional(shape.record({ username: text, password: text })),
+  volumeKeys: shape.optional(shape.table(shape.text(44), { countMax: VOLUMES_COUNT_MAX, keyCharsMax: 64 })),
 })
 
 /**
@@ -48,6 +52,35 @@ export function decodeSecrets(bytes: Uint8Array): JobSecrets {
   } catch {
     throw new RoostError('JOB_MALFORMED', "the job's secrets are not in the expected format")
   }
+}
+
+interface SecretsInput {
+  readonly name: string
+  readonly bytes: Uint8Array<ArrayBuffer>
+  readonly sha256: string
+}
+
+/** Returns the input that carries a job's secrets, or nothing if it has none. */
+export function secretsInputs(secrets: JobSecrets): SecretsInput[] {
+  if (Object.keys(secrets.variables).length === 0 && !secrets.registry && !secrets.volumeKeys) return []
+  const bytes = encodeSecrets(secrets)
+  return [{ name: SECRETS_INPUT, bytes, sha256: hash('sha256', bytes) }]
+}
+
+/** Takes the keys out of volume grants. The grants are signed and stay with the job, but the keys go when it ends. */
+export function splitGrants(grants: readonly KeyedVolumeGrant[]): {
+  readonly loans: readonly VolumeGrant[]
+  readonly volumeKeys: JobSecrets['volumeKeys']
+} {
+  const keys = grants.flatMap(({ volume, key }) => (key ? [[volume, Buffer.from(key).toString('base64')]] : []))
+  return {
+    loans: grants.map(({ key: _key, ...grant }) => grant),
+    volumeKeys: keys.length > 0 ? Object.fromEntries(keys) : undefined,
+  }
+}
+
+export function volumeKeysOf({ volumeKeys = {} }: JobSecrets): ReadonlyMap<string, Uint8Array> {
+  return new Map(Object.entries(volumeKeys).map(([name, key]) => [name, new Uint8Array(Buffer.from(key, 'base64'))]))
 }
 
 function requireValid(secrets: JobSecrets): JobSecrets {

@@ -6,8 +6,8 @@ import { encode } from 'cborg'
 import { Hono } from 'hono'
 import type { Host, RouteBindings, Routes } from '../../overlay/contract/index.ts'
 import { RoostError, shape, type Service } from '../../overlay/index.ts'
-import { FILE_URL, stagingUrlsOf, SUBMIT_ACTION, VerifiedSubmission } from '../protocol/index.ts'
-import type { JobDescription, JobId, JobReply, JobRequest } from '../protocol/index.ts'
+import { FILE_URL, readSubmission, stagingUrlsOf, SUBMIT_ACTION, VerifiedSubmission } from '../protocol/index.ts'
+import type { JobDescription, JobId, JobReply, JobRequest, SealCipher } from '../protocol/index.ts'
 import { JOB_RETENTION } from '../store/index.ts'
 import { auditedCheck } from './auditing.ts'
 import { packChunks, readChunkMessage } from './folders/index.ts'
@@ -17,6 +17,7 @@ import {
   decodeStatement,
   formOf,
   JOB_BYTES_MAX,
+  openSent,
   originOf,
   readForm,
   submittedSchema,
@@ -31,10 +32,12 @@ import type { ControllerClient } from './peers/index.ts'
 export class ClientJobs implements Service<JobRequest, JobReply> {
   readonly #host: Host
   readonly #controllers: Pick<ControllerClient, 'ask'>
+  readonly #cipher: SealCipher
   /** Holds an empty file for each job that was sent with its folder. */
   readonly #receipts: string
 
-  constructor(host: Host, controllers: Pick<ControllerClient, 'ask'>) {
+  constructor(host: Host, controllers: Pick<ControllerClient, 'ask'>, cipher: SealCipher) {
+    this.#cipher = cipher
     this.#host = host
     this.#controllers = controllers
     this.#receipts = join(host.dataDir, 'receipts')
@@ -63,9 +66,10 @@ export class ClientJobs implements Service<JobRequest, JobReply> {
   async #submit(request: Request): Promise<Submitted> {
     const form = await readForm(request)
     const check = auditedCheck(checkWith(this.#host), this.#host.audit)
-    const { description, controller } = VerifiedSubmission.verify(form.statement, check).submission
+    const { body } = VerifiedSubmission.verify(form.statement, check)
+    const { description, controller } = readSubmission(openSent(body, form.keys, this.#cipher))
     requireIndependent(description)
-    const response = await this.#send(controller, '/jobs', { body: formOf(form), signal: request.signal })
+    const response = await this.#send(controller, '/jobs', { body: formOf(form, form.keys), signal: request.signal })
     const submitted = submittedSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
     this.#host.audit?.describe(SUBMIT_ACTION, { object: submitted.id })
     if (description.stage.here)

@@ -34,6 +34,7 @@ export interface PluginHostingDependencies {
   readonly userDir?: string
   readonly admitsGuests?: Host['admitsGuests']
   readonly network: Network
+  readonly secretWith: Host['secretWith']
   readonly nodes: Nodes
   readonly grid: Host['grid']
   /** Set on a client. */
@@ -171,6 +172,7 @@ export async function leaseHost(
       peer === network.self
         ? async (input, init) => (await dependencies.surface)(new Request(input, init), { via: 'peer', peer })
         : network.peerFetch(peer),
+    secretWith: dependencies.secretWith,
     service: <T>(name: string) => service(name) as T,
     metrics: section.metrics,
   }

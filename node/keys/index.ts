@@ -31,3 +31,4 @@ export {
 } from './user.ts'
 export type { User } from './user.ts'
 export { SSH_NAMESPACE, sshSignerOf, withSshKeys } from './ssh-signature.ts'
+export { pairSecretsOf } from './pair-secrets.ts'

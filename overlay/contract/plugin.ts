@@ -229,6 +229,8 @@ export interface Host extends ProtocolHost {
   peerFetch(peer: PeerId): Fetch
   /** Connections for a bulk protocol of the plugin's own. Absent on hosts without sockets. */
   readonly direct?: DirectConnections
+  /** Returns 32 bytes that only this node and `peer` can derive from their identities. The peer need not be up. */
+  secretWith(peer: PeerId): Uint8Array
   readonly peerPort?: PeerPort
   /**
    * Serves the routes that jobs may use on a Unix socket for one unit, replacing any file at `path`. The path must be

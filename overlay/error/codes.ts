@@ -366,6 +366,11 @@ export const ERROR_CODES = {
     hint: 'list members with `roost vo members`',
   },
   JOB_NOT_FOUND: { exit: EXIT.notFound, meaning: 'no job has this id', hint: 'list recent jobs with `roost ps --all`' },
+  JOB_SEALED: {
+    exit: EXIT.failed,
+    meaning: "a job's command is encrypted, and no machine that has its key gives it out",
+    hint: 'start the machine at which the job was submitted, or one on which it may run',
+  },
   RESULTS_UNAVAILABLE: {
     exit: EXIT.failed,
     meaning: "the node that ran the unit is unavailable, and the unit's backup lacks this file or output",

@@ -9,8 +9,9 @@ import {
   type WorkerPorts,
 } from '../../aem/protocol/index.ts'
 
-/** A grid without policies, quotas, groups or named queues. */
+/** A grid without sealed jobs, policies, quotas, groups or named queues. */
 export const UNRESTRICTED_GRID = {
+  sealCipher: undefined,
   policy: undefined,
   quotas: undefined,
   heirOf: () => undefined,

@@ -278,58 +278,59 @@ const room = {
   reserved,
   reservation: jobId,
 }
-const jobRequest: Examples<Exclude<JobRequest, { type: `range-${string}` | `${string}-limit` | `${string}-permit` }>> =
-  {
-    hold: { type: 'hold', unitId, ...room },
-    'when-free': { type: 'when-free', jobId, cores: 2, memoryBytes: 1_073_741_824, owner: other, reserved },
-    wait: {
-      type: 'wait',
-      jobId,
-      cores: 2,
-      memoryBytes: 1_073_741_824,
-      claim: jobClaim,
-      forMs: 1_800_000,
-      notBeforeInMs: 60_000,
-      chancePercent: 50,
-    },
-    leave: { type: 'leave', jobId },
-    'unit-event': { type: 'unit-event', unitId, home: peer, name: 'step', data: '3', wish: jobId },
-    offer: { type: 'offer', jobId },
-    confirm: {
-      type: 'confirm',
-      jobId,
-      attempt: 1,
-      index: 0,
-      peers: [peer, other],
-      absent: [1],
-      controller: other,
-      holders: [peer, other],
-      statement,
-      modified: statement,
-      leaseMs: 45_000,
-      saved,
-      room,
-    },
-    save: { type: 'save', unitId, checkpoint: 4, place: 0, keepers: [peer, other] },
-    'unit-move': { type: 'unit-move', unitId, home: peer, reason: 'its node drains' },
-    'could-preempt': { type: 'could-preempt', jobId },
-    'unit-preempt': { type: 'unit-preempt', unitId, home: peer, reason },
-    regroup: { type: 'regroup', unitId, asOf: 9, peers: [peer, other], absent: [1] },
-    'unit-resize': { type: 'unit-resize', unitId, home: peer, size: { change: -2 }, wish: jobId },
-    start: { type: 'start', unitId },
-    stop: { type: 'stop', unitId, reason, isOnlyHeld: false },
-    suspend: { type: 'suspend', unitId, isOn: true },
-    signal: { type: 'signal', unitId, signal: 'USR1', wish: jobId },
-    'unit-events': { type: 'unit-events', unitId, from: 3 },
-    'unit-report': { type: 'unit-report', unitId, home: peer, events: news, record },
-    'unit-sample': { type: 'unit-sample', unitId, home: peer, usage },
-    'keep-usage': { type: 'keep-usage', mandate, records: [record] },
-    govern: { type: 'govern', home: peer, epoch: 7, mandate },
-    renew: { type: 'renew', home: peer, units: [unitId] },
-    'who-controls': { type: 'who-controls', home: peer },
-    'who-has': { type: 'who-has', jobId },
-  }
-const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'limit' | 'permit' | 'recalled' }>> = {
+const jobRequest: Examples<
+  Exclude<JobRequest, { type: `range-${string}` | `${string}-limit` | `${string}-permit` | 'wrap-key' }>
+> = {
+  hold: { type: 'hold', unitId, ...room },
+  'when-free': { type: 'when-free', jobId, cores: 2, memoryBytes: 1_073_741_824, owner: other, reserved },
+  wait: {
+    type: 'wait',
+    jobId,
+    cores: 2,
+    memoryBytes: 1_073_741_824,
+    claim: jobClaim,
+    forMs: 1_800_000,
+    notBeforeInMs: 60_000,
+    chancePercent: 50,
+  },
+  leave: { type: 'leave', jobId },
+  'unit-event': { type: 'unit-event', unitId, home: peer, name: 'step', data: '3', wish: jobId },
+  offer: { type: 'offer', jobId },
+  confirm: {
+    type: 'confirm',
+    jobId,
+    attempt: 1,
+    index: 0,
+    peers: [peer, other],
+    absent: [1],
+    controller: other,
+    holders: [peer, other],
+    statement,
+    modified: statement,
+    leaseMs: 45_000,
+    saved,
+    room,
+  },
+  save: { type: 'save', unitId, checkpoint: 4, place: 0, keepers: [peer, other] },
+  'unit-move': { type: 'unit-move', unitId, home: peer, reason: 'its node drains' },
+  'could-preempt': { type: 'could-preempt', jobId },
+  'unit-preempt': { type: 'unit-preempt', unitId, home: peer, reason },
+  regroup: { type: 'regroup', unitId, asOf: 9, peers: [peer, other], absent: [1] },
+  'unit-resize': { type: 'unit-resize', unitId, home: peer, size: { change: -2 }, wish: jobId },
+  start: { type: 'start', unitId },
+  stop: { type: 'stop', unitId, reason, isOnlyHeld: false },
+  suspend: { type: 'suspend', unitId, isOn: true },
+  signal: { type: 'signal', unitId, signal: 'USR1', wish: jobId },
+  'unit-events': { type: 'unit-events', unitId, from: 3 },
+  'unit-report': { type: 'unit-report', unitId, home: peer, events: news, record },
+  'unit-sample': { type: 'unit-sample', unitId, home: peer, usage },
+  'keep-usage': { type: 'keep-usage', mandate, records: [record] },
+  govern: { type: 'govern', home: peer, epoch: 7, mandate },
+  renew: { type: 'renew', home: peer, units: [unitId] },
+  'who-controls': { type: 'who-controls', home: peer },
+  'who-has': { type: 'who-has', jobId },
+}
+const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'limit' | 'permit' | 'recalled' | 'wrapped' }>> = {
   has: { type: 'has', isController: true },
   held: { type: 'held' },
   waiting: {
@@ -350,7 +351,7 @@ const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'limit' | 'permit'
   renewed: { type: 'renewed', unwanted: [unitId] },
 }
 const jobEvent: Examples<
-  Exclude<JobEvent, { type: 'eligible' | 'updated' | 'activated' | 'compacted' | `range-${string}` }>
+  Exclude<JobEvent, { type: 'eligible' | 'updated' | 'activated' | 'compacted' | 'key-shared' | `range-${string}` }>
 > = {
   submitted: { ...base, type: 'submitted', jobId, owner: other, controller: peer, body: { run: 'true' }, statement },
   queued: { ...base, type: 'queued', reason: 'no nodes' },
@@ -827,6 +828,8 @@ const logCommand = {
   extend: { type: 'extend', epoch: 3, signature, extensions },
 }
 
+const wrap = { by: peer, to: peer, key: new Uint8Array(32).fill(7) }
+
 /** Every protocol whose messages cross the network or are kept on disk. */
 export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'aem-1-range-request', parse: jobWire.parseRequest, examples: rangeRequest },
@@ -834,6 +837,20 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'job-events-3', parse: parseJobEvent, examples: rangeEvent },
   { name: 'aem-1-limit-request', parse: jobWire.parseRequest, examples: limitRequest },
   { name: 'aem-1-limit-reply', parse: jobWire.parseReply, examples: { limit: { type: 'limit', timeMs: 60_000 } } },
+  {
+    name: 'aem-1-key-request',
+    parse: jobWire.parseRequest,
+    examples: { 'wrap-key': { type: 'wrap-key', statement: jobRequest.confirm.statement, wrap, node: peer } },
+  },
+  { name: 'aem-1-key-reply', parse: jobWire.parseReply, examples: { wrapped: { type: 'wrapped', wrap } } },
+  {
+    name: 'job-events-7-keys',
+    parse: parseJobEvent,
+    examples: {
+      submitted: { ...jobEvent.submitted, wraps: [wrap] },
+      'key-shared': { ...base, type: 'key-shared', wraps: [wrap] },
+    },
+  },
   { name: 'job-events-5-update', parse: parseJobEvent, examples: { updated } },
   { name: 'aem-1-permit-request', parse: jobWire.parseRequest, examples: permitRequest },
   { name: 'aem-1-permit-reply', parse: jobWire.parseReply, examples: { permit: { type: 'permit', permit } } },

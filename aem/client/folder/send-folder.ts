@@ -32,7 +32,7 @@ import {
   UNCUT_BYTES_MAX,
   type Chunking,
 } from '../../data/folders/index.ts'
-import { mergeFields, type JobFields, type Snapshot } from '../../protocol/index.ts'
+import { mergeFields, outlineOf, type JobFields, type Snapshot } from '../../protocol/index.ts'
 import { leftOutNotes } from '../left-out.ts'
 import { callDaemon, type FolderContext, type FolderJob } from './folder-job.ts'
 import { inPlaceFields, mountedFields } from './in-place.ts'
@@ -209,13 +209,10 @@ class Upload {
     return gains && sizes.reduce((sum, size) => sum + size) <= CONTENT_DEFINED_BYTES_MAX ? 'content-defined' : 'fixed'
   }
 
-  /** Describes the job to the nodes that may run it. Its variables play no part in placement, and are left out. */
+  /** Describes the job by its outline, from which the submit node tells where it may run. */
   #plan(snapshot: Snapshot): { job?: string } {
     const { raw, directory } = this.#job
-    const job = JSON.stringify({
-      ...mergeFields(raw, { stage: { directory, snapshot: { ...snapshot } } }),
-      env: undefined,
-    })
+    const job = JSON.stringify(outlineOf(mergeFields(raw, { stage: { directory, snapshot: { ...snapshot } } })))
     return snapshot.bytes > UNCUT_BYTES_MAX && Buffer.byteLength(job) <= PLANNED_JOB_BYTES_MAX ? { job } : {}
   }
 

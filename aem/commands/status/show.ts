@@ -248,6 +248,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['interactive', description?.interactive && interactiveText(description.interactive)],
     ['checkpoints', job.checkpoints && checkpointsText(job.checkpoints)],
     ['reserved', job.reserved && `from ${timeText(job.reserved.fromMs)} until ${timeText(job.reserved.untilMs)}`],
+    ['sealed', job.sealed],
     ['run', description && !job.reserved ? commandText(description.run) : undefined],
     ['shared with', job.allow && names.members.inText(job.allow.join(', '))],
     ['service', description?.service?.name],

@@ -12,6 +12,7 @@ const VOLUME_FILES_COUNT_MAX = 10_000
 const LINKS_DEPTH_MAX = 8
 /** How many files are fetched concurrently. */
 const CONCURRENCY = 8
+const RECALL_POLL_MS = 2_000
 
 export interface Wanted {
   readonly order: UnitOrder
@@ -31,7 +32,25 @@ export function openVolumeFor({ owner, loans = [] }: UnitOrder, volume: string, 
 /** Fetches a file or directory tree from a volume with the permissions of the unit's owner. */
 export async function fetchFromVolume(files: GridFiles, wanted: Wanted): Promise<void> {
   const { volume, path } = volumePathOf(wanted.remote.url)!
-  return fetchTree(openVolumeFor(wanted.order, volume, files), path, wanted)
+  const opened = openVolumeFor(wanted.order, volume, files)
+  try {
+    await fetchTree(opened, path, wanted)
+  } catch (thrown) {
+    // A controller that cannot read the job has placed it without a recall.
+    if (!(await waitForRecall(opened, path, wanted.signal))) throw thrown
+    await fetchTree(opened, path, wanted)
+  }
+}
+
+/** Has the archived files below a path recalled. Returns whether there were any. */
+async function waitForRecall(volume: BorrowedVolume, path: string, signal: AbortSignal): Promise<boolean> {
+  let hasWaited = false
+  // If the volume does not answer, the failure to stage says so.
+  while (!signal.aborted && (await volume.recall?.(path).catch(() => undefined))?.filesCount) {
+    hasWaited = true
+    await sleep(RECALL_POLL_MS, undefined, { signal })
+  }
+  return hasWaited
 }
 
 /** A volume or a server. */

@@ -1,16 +1,19 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { Ledger } from '../accounting/index.ts'
 import type { JobId, UnitId } from '../base/index.ts'
+import type { JobKeys } from '../custody/index.ts'
 import type { JobReply, JobRequest } from '../model/index.ts'
 import type { ControllerPorts, JobContext } from '../ports/index.ts'
 import type { UnitHost } from '../worker/index.ts'
 import type { ControllerSet } from './controller-set.ts'
 import type { HostedResults } from './hosted-results.ts'
 
+type DispatcherPorts = ControllerPorts & { readonly keys: JobKeys }
+
 /** Routes each request of the job protocol to this node's worker or to one of its controllers. */
 export class RequestDispatcher {
   readonly #context: JobContext
-  readonly #ports: ControllerPorts
+  readonly #ports: DispatcherPorts
   readonly #controllers: ControllerSet
   readonly #answersFor: (jobId: JobId) => Promise<boolean>
   readonly #results: HostedResults
@@ -18,7 +21,7 @@ export class RequestDispatcher {
 
   constructor(
     context: JobContext,
-    ports: ControllerPorts,
+    ports: DispatcherPorts,
     controllers: ControllerSet,
     answersFor: (jobId: JobId) => Promise<boolean>,
     results: HostedResults,
@@ -118,6 +121,8 @@ export class RequestDispatcher {
         const { epoch, delegation } = this.#controllers.requireLeadership(request.home).leadership
         return { type: 'controls', epoch, ...(delegation && { mandate: delegation }) }
       }
+      case 'wrap-key':
+        return this.#ports.keys.answer(request)
       case 'who-has': {
         const isController = await this.#answersFor(request.jobId)
         if (isController || (await this.#ports.keeps(request.jobId))) return { type: 'has', isController }

@@ -20,6 +20,7 @@ import {
   type UnitId,
 } from '../base/index.ts'
 import { JobController, EndWatcher, ProgressWatcher, type JobOptions } from '../controller/index.ts'
+import { JobKeys } from '../custody/index.ts'
 import { ArchivedJobs } from '../log/index.ts'
 import {
   jobNotFound,
@@ -64,6 +65,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   #dispatcher: RequestDispatcher | undefined
   #results: HostedResults | undefined
   #intake: SubmissionIntake | undefined
+  #keys: JobKeys | undefined
   #host: UnitHost | undefined
   #context: JobContext | undefined
   #refusals: Refusals | undefined
@@ -100,9 +102,16 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       here: (jobId) => this.view(jobId),
       elsewhere: ports.remoteEnd,
     })
+    this.#keys = new JobKeys(context, { ...ports, policy: (ports.keepers ?? ports).policy })
     const jobsHere = { controllers: this.#controllers, archived: this.#archived }
     const results = (this.#results = new HostedResults(context, ports, worker.results, jobsHere))
-    this.#dispatcher = new RequestDispatcher(context, ports, this.#controllers, (id) => this.answersFor(id), results)
+    this.#dispatcher = new RequestDispatcher(
+      context,
+      { ...ports, keys: this.#keys },
+      this.#controllers,
+      (id) => this.answersFor(id),
+      results,
+    )
     this.#intake = new SubmissionIntake(env, this.#controllers, this.#archived, {
       ...this.#options,
       quotas: ports.quotas,
@@ -223,6 +232,12 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#openHost().discard(unitId)
   }
 
+  /** Gives out the keys of sealed jobs. */
+  get keys(): JobKeys {
+    if (!this.#keys) throw notReady()
+    return this.#keys
+  }
+
   /** The GPUs that the worker offers. */
   get gpus(): readonly OfferedGpu[] {
     return this.#ports?.worker.gpus?.list() ?? []
@@ -268,9 +283,9 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   }
 
   /**
-   * Accepts a job, which is durable when the promise resolves. Resending a request returns the same job, and so does an equal
-   * job with the same idempotency key. Fails with `CONFLICT` if the key belongs to a different job, `JOB_MALFORMED` if the
-   * request is too large, `STATEMENT_STALE`, `BUSY` at `JOBS_COUNT_MAX`, or an error of the store. `keepers` must have its inputs.
+   * Accepts a job, which is durable when the promise resolves. Resending a request returns the same job, and so does any
+   * job with the same idempotency key; the submit node compares the two. Fails with `JOB_MALFORMED` if the request is too
+   * large, `STATEMENT_STALE`, `BUSY` at `JOBS_COUNT_MAX`, or an error of the store. `keepers` must have its inputs.
    */
   submit(
     verified: VerifiedSubmission,
@@ -497,6 +512,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     const ports = {
       ...this.#ports!.controller,
       jobs,
+      keys: this.keys,
       ends: this.#ends!,
       progress: new ProgressWatcher({
         ...this.#ports!.controller,

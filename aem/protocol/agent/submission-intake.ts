@@ -60,9 +60,8 @@ export class SubmissionIntake {
   }
 
   async submitted(verified: VerifiedSubmission): Promise<JobView | undefined> {
-    const { crypto } = this.#runtime
-    const jobId = jobIdOf(verified.statement, crypto)
-    return this.#findControlled(jobId, verified) ?? this.#archived.submitted(jobId, verified, crypto)
+    const jobId = jobIdOf(verified.statement, this.#runtime.crypto)
+    return this.#findControlled(jobId, verified) ?? this.#archived.submitted(jobId, verified)
   }
 
   /** Looks for a job with the same id or idempotency key among the jobs that this node controls. */

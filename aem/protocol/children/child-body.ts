@@ -1,15 +1,29 @@
-import { RoostError, shape, type Crypto, type PeerId, type Plain } from '../../../overlay/index.ts'
+import {
+  RoostError,
+  shape,
+  type Crypto,
+  type KeyedVolumeGrant,
+  type PeerId,
+  type Plain,
+} from '../../../overlay/index.ts'
 import { sha256, statement } from '../base/index.ts'
 import {
   readDescription,
   volumePathOf,
   volumesOf,
-  withoutSecrets,
   type ChildLimits,
   type JobDescription,
   type JobFields,
 } from '../jobspec/index.ts'
-import { commitOf, inputFiles, SUBMISSION_FORMAT, type JobView, type Lineage, type Submission } from '../model/index.ts'
+import {
+  inputFiles,
+  sealedShape,
+  SUBMISSION_FORMAT,
+  type JobView,
+  type Lineage,
+  type Submission,
+  type UnitOrder,
+} from '../model/index.ts'
 import { childDenied, grantBodyOf, requireWithinGrant } from './grant.ts'
 
 const requestedBody = shape.record({
@@ -17,6 +31,8 @@ const requestedBody = shape.record({
   inputs: inputFiles,
   key: shape.optional(shape.text(200)),
   fingerprint: shape.optional(sha256),
+  hasGrants: shape.optional(shape.boolean),
+  sealed: shape.optional(sealedShape),
 })
 
 interface Submitter {
@@ -30,29 +46,27 @@ interface Submitter {
 }
 
 /**
- * Turns a job's request into the body of its child's submission. Every child gets an idempotency key, so that a request
- * that is repeated at the next controller creates no second job.
+ * Turns a job's request, which its node has sealed, into the body of its child's submission. Every child gets an
+ * idempotency key, so that a request that is repeated at the next controller creates no second job.
  */
 export function childBodyOf(
   request: { readonly body: Plain; readonly nonce: Uint8Array },
   {
     view: { id, attempt, checkpoints },
-    submission: { controller, description: parent, loans = [] },
+    submission: { controller, description: parent },
     limits,
     node,
     isTrusted,
   }: Submitter,
   crypto: Pick<Crypto, 'hash'>,
 ): Plain {
-  const { description: raw, inputs, key, fingerprint } = requestedBody(request.body, 'submission')
+  const { description: raw, key, ...unchanged } = requestedBody(request.body, 'submission')
   const child = readDescription(raw)
   const grant = grantBodyOf(parent, controller)
   requireSharedLimits(child, limits)
-  requireParentsVolumes(child, parent)
   const { cores, priority, hasNetwork } = grant
   const hexOf = (value: Plain): string =>
     Array.from(crypto.hash(value), (byte) => byte.toString(16).padStart(2, '0')).join('')
-  const commit = commitOf(request.body)
   const { children: _shared, ...fields } = raw as JobFields
   // A job that one node wrote and another ran must share no cache with the children of either.
   const earlierAuthor = parent.parent?.trusted ? node : (parent.parent?.node ?? node)
@@ -79,11 +93,8 @@ export function childBodyOf(
     controller,
     description,
     lineage: { submitter: id, attempt, node, isRestored, hasKey: key !== undefined, submitsJobs } satisfies Lineage,
-    inputs,
     key: `${id} ${hexOf(key ?? request.nonce)}`,
-    fingerprint: fingerprint ?? hexOf([raw, withoutSecrets(inputs)]),
-    ...(commit !== undefined && { commit }),
-    loans: loans.filter(({ volume }) => volumesOf(child).includes(volume)),
+    ...unchanged,
   }
 }
 
@@ -95,8 +106,19 @@ function requireSharedLimits({ children }: JobDescription, { count, cores = Infi
     })
 }
 
+type OpenVolumes = Pick<UnitOrder, 'mounts' | 'volumes'>
+
+/** Returns the grants that a parent's node passes on to a child. Throws `DENIED` if the child asks for more. */
+export function childGrantsOf(
+  child: JobDescription,
+  parent: OpenVolumes & Pick<UnitOrder, 'loans'>,
+): KeyedVolumeGrant[] {
+  requireParentsVolumes(child, parent)
+  return (parent.loans ?? []).filter(({ volume }) => volumesOf(child).includes(volume))
+}
+
 /** A grant covers a whole volume, but the parent's program sees only what the parent mounts or opens. */
-function requireParentsVolumes(child: JobDescription, parent: JobDescription): void {
+function requireParentsVolumes(child: JobDescription, parent: OpenVolumes): void {
   const { from = [], upload = [], to = '', parameters = {} } = child.stage
   const staged = (urls: readonly string[], isReadOnly: boolean): VolumeUse[] =>
     urls.flatMap((url) => volumePathOf(url) ?? []).map((path) => ({ ...path, isReadOnly }))
@@ -130,6 +152,6 @@ interface VolumeUse {
   readonly isReadOnly?: boolean
 }
 
-function openedBy({ mounts = [], volumes = [] }: JobDescription): VolumeUse[] {
+function openedBy({ mounts = [], volumes = [] }: OpenVolumes): VolumeUse[] {
   return [...mounts, ...volumes.map((volume) => ({ volume, path: '/' }))]
 }

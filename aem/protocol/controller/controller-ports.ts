@@ -1,5 +1,5 @@
 import type { NodeBlocklist, ReservedNodesPorts } from '../placement/index.ts'
-import type { ControllerPorts, JobStore } from '../ports/index.ts'
+import type { ControllerPorts, JobStore, Keyring } from '../ports/index.ts'
 import type { EndWatcher } from './end-watcher.ts'
 import type { ProgressWatcher } from './progress-watcher.ts'
 
@@ -22,6 +22,7 @@ export interface JobOptions {
 /** The host's ports, and what the agent adds for one origin. */
 export interface ControllerDependencies extends ControllerPorts, Pick<ReservedNodesPorts, 'reservationOf'> {
   readonly jobs: JobStore
+  readonly keys: Keyring
   readonly blocklist: NodeBlocklist
   readonly ends: EndWatcher
   readonly progress: ProgressWatcher

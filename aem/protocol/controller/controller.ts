@@ -1,10 +1,11 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { GRACE_MS, LEASE_MS } from '../base/index.ts'
 import { Placer } from '../placement/index.ts'
-import type { JobContext, Leadership } from '../ports/index.ts'
+import { inBackground, type JobContext, type Leadership } from '../ports/index.ts'
 import { ActionHandler } from './action-handler.ts'
 import type { ControllerDependencies, JobOptions } from './controller-ports.ts'
 import { JobTable } from './job-table.ts'
+import { keepKeysShared } from './key-sharer.ts'
 import { JobLifecycle } from './lifecycle.ts'
 import { UnitReports } from './unit-reports.ts'
 import { UnitRequests } from './unit-requests.ts'
@@ -31,6 +32,12 @@ export class JobController {
     this.lifecycle = new JobLifecycle({ context, ports, leadership, table, placer, queue, reports, graceMs })
     this.actions = new ActionHandler(context, ports, table, placer)
     this.requests = new UnitRequests(context, ports, table, placer)
+    if (ports.sealCipher && leadership.delegation)
+      inBackground(
+        context,
+        leadership.origin,
+        keepKeysShared(context, leadership, { keys: ports.keys, jobs: () => table.all() }),
+      )
   }
 
   /** Reacts to a change in a node's membership state or attributes. */

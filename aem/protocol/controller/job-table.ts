@@ -37,7 +37,7 @@ export class JobTable {
   /** Arrays that have not ended. */
   readonly #arrays = new Map<JobId, ArrayRun>()
   readonly #pastElements = new InactiveElements()
-  readonly #keys: IdempotencyKeys
+  readonly #keys = new IdempotencyKeys()
   /** Submissions whose first event is being written. */
   readonly #accepting = new Map<JobId, Promise<JobView>>()
   /** Unfinished jobs without nodes. They are tracked because every query reply includes their count. */
@@ -62,7 +62,6 @@ export class JobTable {
     this.#ports = ports
     this.#leadership = leadership
     this.#drive = drive
-    this.#keys = new IdempotencyKeys(context.runtime.crypto)
   }
 
   /** Loads all jobs from the log. Call it before serving requests. */
@@ -202,7 +201,7 @@ export class JobTable {
     return this.#jobs.get(jobId)?.view ?? this.#accepting.get(jobId)
   }
 
-  /** Returns the job with this submission's idempotency key. Throws `CONFLICT` if that job is different. */
+  /** Returns the job with this submission's idempotency key. It may differ; see `requireSameJob`. */
   keyed(checked: CheckedStatement): JobView | Promise<JobView> | undefined {
     const jobId = this.#keys.find(checked)
     return jobId === undefined ? undefined : this.submitted(jobId)
@@ -256,7 +255,7 @@ export class JobTable {
   }
 
   async #accept(jobId: JobId, checked: VerifiedSubmission, keepers: readonly PeerId[]): Promise<JobView> {
-    const { owner, body, statement } = checked
+    const { owner, body, statement, wraps } = checked
     this.#evictIfFull()
     const event: JobEvent = {
       type: 'submitted',
@@ -266,6 +265,7 @@ export class JobTable {
       body,
       statement,
       ...(keepers.length > 0 && { keepers }),
+      ...(wraps.length > 0 && { wraps }),
       number: 1,
       atMs: Math.floor(this.#context.runtime.wallMs),
     }

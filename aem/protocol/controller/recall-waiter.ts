@@ -1,6 +1,6 @@
 import { backoffMs } from '../../../overlay/index.ts'
 import { shorten } from '../base/index.ts'
-import { variantsOf, volumeInputsOf } from '../jobspec/index.ts'
+import { volumeInputsOf } from '../jobspec/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, missedDeadline, RECALL_REASON, type JobView } from '../model/index.ts'
 import { retryForever, type JobContext, type JobInputs } from '../ports/index.ts'
@@ -18,13 +18,7 @@ export async function waitForRecall(
   job: ControlledJob,
   onWait: () => void,
 ): Promise<boolean> {
-  const { description, array } = job.view
-  // An array asks for the files of all its elements at once, so that each bundle is fetched once.
-  const paths = volumeInputsOf(description).map((input) => ({
-    ...input,
-    variants: array && variantsOf(input.path, description),
-  }))
-  if (!inputs || paths.length === 0) return false
+  if (!inputs || volumeInputsOf(job.view.description).length === 0) return false
   const mayWait = (view: JobView): boolean =>
     !isFinal(view.state) && !view.cancelling && !view.held && !missedDeadline(view, context.runtime.wallMs)
   const say = (reason: string): Promise<unknown> =>
@@ -34,7 +28,7 @@ export async function waitForRecall(
   let waitsCount = 0
   for (; mayWait(job.view); waitsCount++) {
     const wasWaiting = job.view.reason.startsWith(RECALL_REASON)
-    const recall = await inputs.recall(job.statement, paths)
+    const recall = await inputs.recall(job.keyed)
     // If the volume does not answer, only a job that is known to need a recall waits. Staging reports the others.
     if (recall.state === 'none' || (recall.state === 'unknown' && !wasWaiting)) {
       if (wasWaiting) await say('its input has been recalled')

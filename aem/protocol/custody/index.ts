@@ -1,5 +1,6 @@
 export { candidatesFor, standingOf, type StandingPorts } from './candidates.ts'
 export { inputCopiesCountOf } from './input-copies.ts'
+export { JobKeys } from './job-keys.ts'
 export { KeeperRepair } from './keeper-repair.ts'
 export { permittedNodes, type PermissionPorts, type PrivateJob } from './permitted-nodes.ts'
 export { planCustody, type CustodyNodes, type CustodyPlan, type Standing, type Wanted } from './plan.ts'

@@ -181,3 +181,4 @@ export {
   type UriMap,
 } from './mappings.ts'
 export type { ChildLimits } from './children.ts'
+export { outlineOf, privateFieldsOf, withPrivateFields } from './outline.ts'

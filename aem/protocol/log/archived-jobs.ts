@@ -1,4 +1,4 @@
-import type { Crypto, PeerId } from '../../../overlay/index.ts'
+import type { PeerId } from '../../../overlay/index.ts'
 import { EVENTS_COUNT_MAX, parseElementId, submittedIdOf, type JobId } from '../base/index.ts'
 import {
   jobNotFound,
@@ -12,7 +12,7 @@ import {
 } from '../model/index.ts'
 import type { JobArchive } from '../ports/index.ts'
 import { elementEvents } from './element-log.ts'
-import { keyOf, IdempotencyKeys } from './idempotency-keys.ts'
+import { keyOf } from './idempotency-keys.ts'
 
 /** Returns an idempotency key qualified by its origin, since an archive holds the jobs of several origins. */
 export function archiveKeyOf(origin: PeerId, job: CheckedStatement): string | undefined {
@@ -32,16 +32,12 @@ export class ArchivedJobs {
     return ((await this.#archive?.read(jobId)) ?? []).length > 0
   }
 
-  /** Returns the archived job with this id or idempotency key. Fails like `IdempotencyKeys.find`. */
-  async submitted(jobId: JobId, signed: VerifiedSubmission, crypto: Crypto): Promise<JobView | undefined> {
+  /** Returns the archived job with this id or idempotency key. */
+  async submitted(jobId: JobId, signed: VerifiedSubmission): Promise<JobView | undefined> {
     if (await this.has(jobId)) return this.find(jobId)
     const key = keyOf(signed) && archiveKeyOf(signed.submission.controller, signed)
     const keyedId = key && (await this.#archive?.keyed(key))
-    if (!keyedId) return undefined
-    const [first] = await this.#log(keyedId)
-    const keys = new IdempotencyKeys(crypto)
-    keys.keep(keyedId, first as JobEvent & { readonly type: 'submitted' })
-    return this.find(keys.find(signed)!)
+    return keyedId ? this.find(keyedId) : undefined
   }
 
   /** Returns an archived job or element. Its checkpoints are omitted, because they were deleted with its inputs. */

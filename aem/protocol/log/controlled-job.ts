@@ -11,7 +11,7 @@ import {
   type JobView,
   type JobUpdate,
 } from '../model/index.ts'
-import type { JobStore } from '../ports/index.ts'
+import type { JobStore, KeyedJob } from '../ports/index.ts'
 import { expiryMsOf, ExtendedLeases } from './extended-leases.ts'
 
 /** Chooses the event to log for a job in the given state, or undefined if none applies any more. */
@@ -22,6 +22,7 @@ export class ControlledJob {
   readonly id: JobId
   /** The signed submission, which each worker verifies before it confirms a unit. */
   readonly statement: NonNullable<Plain>
+  readonly #body: Plain
   readonly #store: Pick<JobStore, 'append'>
   readonly #runtime: Runtime
   readonly #onEvent: (event: JobEvent, view: JobView) => void
@@ -67,6 +68,7 @@ export class ControlledJob {
     this.#view = view ?? viewOf(events)!
     this.id = first.jobId
     this.statement = first.statement
+    this.#body = first.body
     this.#store = store
     this.#runtime = runtime
     this.#onEvent = onEvent
@@ -85,6 +87,17 @@ export class ControlledJob {
 
   get view(): JobView {
     return this.#view
+  }
+
+  /** The latest signed update. An element's copy of its array's update has no statement of its own. */
+  get signedUpdate(): NonNullable<Plain> | undefined {
+    const { update } = this.#view
+    return update && (update.statement ?? this.array?.view.update?.statement)
+  }
+
+  get keyed(): KeyedJob {
+    const { owner, wraps = [] } = (this.array ?? this).view
+    return { owner, body: this.#body, statement: this.statement, update: this.signedUpdate, wraps }
   }
 
   /** The array's update, if this element has yet to log it. An element that was updated by itself keeps its own. */

@@ -8,46 +8,20 @@ import { withoutSecrets } from '../jobspec/index.ts'
  * signed submission, and lasts as long as the job is in the log or an archive.
  */
 export class IdempotencyKeys {
-  readonly #crypto: Pick<Crypto, 'hash'>
-  /** The job id, and the digests of its submission, by key. */
-  readonly #jobs = new Map<string, { readonly jobId: JobId; readonly digests: readonly string[] }>()
+  readonly #jobs = new Map<string, JobId>()
 
-  constructor(crypto: Pick<Crypto, 'hash'>) {
-    this.#crypto = crypto
-  }
-
-  /** Returns the job with this submission's key. Throws `CONFLICT` if it differs, unless both are children. */
   find(job: CheckedStatement): JobId | undefined {
-    const found = this.#jobs.get(keyOf(job) ?? '')
-    if (found && !this.#digestsOf(job).some((digest) => found.digests.includes(digest)))
-      throw new RoostError('CONFLICT', `this idempotency key already belongs to a different job: ${found.jobId}`, {
-        hint: `its description or files differ; to continue with it, run \`roost wait ${found.jobId}\`, or use a new key to run a second job`,
-        data: { id: found.jobId },
-      })
-    return found?.jobId
+    return this.#jobs.get(keyOf(job) ?? '')
   }
 
   keep(jobId: JobId, job: CheckedStatement): void {
     const key = keyOf(job)
-    if (key !== undefined) this.#jobs.set(key, { jobId, digests: this.#digestsOf(job) })
+    if (key !== undefined) this.#jobs.set(key, jobId)
   }
 
   /** Frees a job's key for reuse. */
   forget(jobId: JobId): void {
-    for (const [key, job] of this.#jobs) if (job.jobId === jobId) this.#jobs.delete(key)
-  }
-
-  /**
-   * Returns a digest of the description and inputs, and the fingerprint if the submission has one. A child's key names
-   * its parent and alone identifies it, because a parent that starts again seldom has the same files.
-   */
-  #digestsOf({ body }: CheckedStatement): string[] {
-    if ((body as { readonly description: { readonly parent?: Plain } }).description.parent) return ['child']
-    const { fingerprint } = body as { readonly fingerprint?: string }
-    const { description, inputs } = body as { readonly description: Plain; readonly inputs: { name: string }[] }
-    // Secrets are salted, so their hash differs with each submission.
-    const digest = this.#crypto.hash([description, withoutSecrets(inputs)]).join(' ')
-    return fingerprint === undefined ? [digest] : [digest, fingerprint]
+    for (const [key, id] of this.#jobs) if (id === jobId) this.#jobs.delete(key)
   }
 }
 
@@ -55,4 +29,31 @@ export class IdempotencyKeys {
 export function keyOf({ owner, body }: CheckedStatement): string | undefined {
   const { key } = body as { readonly key?: string }
   return key === undefined ? undefined : `${owner} ${key}`
+}
+
+/**
+ * Throws `CONFLICT` unless a submission repeats the job that its key has returned. It takes their whole bodies, so the
+ * submit node calls it: a controller may be unable to read them, and a digest in the log would let it guess them. A
+ * child's key alone identifies it, because a parent that starts again seldom has the same files.
+ */
+export function requireSameJob(
+  first: { readonly id: JobId; readonly body: Plain },
+  repeat: Plain,
+  crypto: Pick<Crypto, 'hash'>,
+): void {
+  const digests = digestsOf(first.body, crypto)
+  if (!digestsOf(repeat, crypto).some((digest) => digests.includes(digest)))
+    throw new RoostError('CONFLICT', `this idempotency key already belongs to a different job: ${first.id}`, {
+      hint: `its description or files differ; to continue with it, run \`roost wait ${first.id}\`, or use a new key to run a second job`,
+      data: { id: first.id },
+    })
+}
+
+/** Returns a digest of the description and inputs, and the fingerprint if the submission has one. */
+function digestsOf(body: Plain, crypto: Pick<Crypto, 'hash'>): string[] {
+  const { fingerprint } = body as { readonly fingerprint?: string }
+  const { description, inputs } = body as { readonly description: Plain; readonly inputs: { name: string }[] }
+  // Secrets are salted, so their hash differs with each submission.
+  const digest = crypto.hash([description, withoutSecrets(inputs)]).join(' ')
+  return fingerprint === undefined ? [digest] : [digest, fingerprint]
 }

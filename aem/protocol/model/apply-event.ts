@@ -57,6 +57,8 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
     }
     case 'kept':
       return { ...next, keepers: event.keepers }
+    case 'key-shared':
+      return { ...next, wraps: event.wraps }
     case 'eligible':
       return { ...next, isEligible: true, waitingSinceMs: event.atMs }
     case 'held':
@@ -228,7 +230,7 @@ export function leasedViewOf({ array, results: _results, ...job }: JobView, elem
 }
 
 function firstView(event: JobEvent & { type: 'submitted' }): JobView {
-  const { description, inputs, lineage, loans = [], hasFormerDefaults } = readSubmission(event.body)
+  const { description, inputs, lineage, hasGrants, isSealed, hasFormerDefaults } = readSubmission(event.body)
   const commit = commitOf(event.body)
   const array = parseElementId(event.jobId) ? undefined : description.array
   const held = description.hold && !parseElementId(event.jobId) && { by: event.owner, reason: 'submitted on hold' }
@@ -239,7 +241,8 @@ function firstView(event: JobEvent & { type: 'submitted' }): JobView {
     description,
     inputs,
     ...(event.keepers && { keepers: event.keepers }),
-    ...(loans.length > 0 && { hasGrants: true }),
+    ...(isSealed && { wraps: event.wraps ?? [] }),
+    ...(hasGrants && { hasGrants }),
     ...(commit && { commit }),
     ...(hasFormerDefaults && { hasFormerDefaults }),
     ...(lineage && { lineage }),

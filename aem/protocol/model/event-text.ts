@@ -50,6 +50,8 @@ export function eventText(event: JobEvent, format: EventFormat): string {
       return leaseText(event)
     case 'kept':
       return keptText(event)
+    case 'key-shared':
+      return 'further machines can read it'
     case 'eligible':
       return 'its start conditions are met'
     case 'taken-over':

@@ -27,6 +27,7 @@ import { CHECKPOINT_SEQUELS, checkpointNumber, replicas, snapshots, type AfterCh
 import { keeperList } from './keepers.ts'
 import { rangeEventFields, isRangeEvent, type RangeEventPayload } from './ranges.ts'
 import { unitSet, type UnitSet } from './unit-set.ts'
+import { keyWraps, type KeyWrap } from './sealed.ts'
 import { serviceSnapshot, type ServiceSnapshot } from './service-snapshot.ts'
 
 /**
@@ -57,6 +58,7 @@ export type Silence = {
 export type JobEventPayload =
   /**
    * The job was accepted. `body` is the signed content. `statement` is the whole signed request, which only nodes see.
+   * `wraps` give the key of a sealed job to nodes that may read it.
    */
   | {
       readonly type: 'submitted'
@@ -67,6 +69,7 @@ export type JobEventPayload =
       readonly statement?: NonNullable<Plain>
       /** The nodes that have the job's folder, input files and secrets. */
       readonly keepers?: readonly PeerId[]
+      readonly wraps?: readonly KeyWrap[]
     }
   /** These nodes now have the job's folder, input files and secrets. Clients get a `delayed` event instead. */
   | { readonly type: 'kept'; readonly keepers: readonly PeerId[] }
@@ -215,6 +218,8 @@ export type JobEventPayload =
       readonly wish: JobId
       readonly statement?: NonNullable<Plain>
     }
+  /** Further nodes have got the key of a sealed job. `wraps` replaces the earlier ones. Clients get a `sent` event instead. */
+  | { readonly type: 'key-shared'; readonly wraps: readonly KeyWrap[] }
   /** A dependency has ended, or has started if that is all it had to do. */
   | { readonly type: 'awaited'; readonly job: JobId; readonly state: AwaitedState }
   /** A singleton or a job with a begin time has met all its conditions. */
@@ -334,6 +339,7 @@ const jobEvent = shape.union({
     body: statement,
     statement: shape.optional(statement),
     keepers: shape.optional(keeperList),
+    wraps: shape.optional(keyWraps),
   }),
   kept: shape.record({ ...base, keepers: keeperList }),
   queued: shape.record({ ...base, reason, warning }),
@@ -421,6 +427,7 @@ const jobEvent = shape.union({
     wish: jobId,
     statement: shape.optional(statement),
   }),
+  'key-shared': shape.record({ ...base, wraps: keyWraps }),
   eligible: shape.record(base),
   held: shape.record({ ...base, by: shape.peerId, reason }),
   released: shape.record({ ...base, by: shape.peerId }),

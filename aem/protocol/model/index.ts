@@ -123,6 +123,7 @@ export {
   type PeerList,
   hasVolumeKeys,
   withoutVolumeKeys,
+  withVolumeKeys,
   type UnitOrder,
 } from './unit-order.ts'
 export { isAuthenticRecord, KEPT_COUNT_MAX, recordOf, usageRecord, type UsageRecord } from './usage-record.ts'
@@ -192,3 +193,20 @@ export {
   unitSetOf,
   type UnitSet,
 } from './unit-set.ts'
+export {
+  JOB_KEY_BYTES,
+  keyWrap,
+  keyWraps,
+  openBody,
+  sealedOf,
+  sealedShape,
+  splitBody,
+  unwrapKey,
+  wholeBodyOf,
+  wrapKey,
+  WRAPS_COUNT_MAX,
+  type KeyWrap,
+  type SealCipher,
+  type Sealed,
+  type SignedBody,
+} from './sealed.ts'

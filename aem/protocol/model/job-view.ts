@@ -20,6 +20,7 @@ import {
 } from './events.ts'
 import type { Lineage } from './lineage.ts'
 import type { ResultRecord } from './result-record.ts'
+import type { KeyWrap } from './sealed.ts'
 import type { InputFile } from './unit-order.ts'
 
 /** A job's state, derived from its log. Times are Unix milliseconds by the controller's clock. */
@@ -28,13 +29,15 @@ export interface JobView extends Resizing {
   /** The user's key id. */
   readonly owner: string
   readonly controller: PeerId
-  /** The submitted description with `update` applied. */
+  /** The submitted description with `update` applied. For a sealed job this is its outline, and `inputs` are unnamed. */
   readonly description: JobDescription
   /** The latest update, and the description as it was submitted. */
   readonly update?: JobUpdate & { readonly number: number; readonly submitted: JobDescription }
   readonly inputs: readonly InputFile[]
   /** The nodes that have the folder, input files and secrets. For an element, see its array. */
   readonly keepers?: readonly PeerId[]
+  /** Set for a sealed job: its key, for nodes that may read it. */
+  readonly wraps?: readonly KeyWrap[]
   /** Set if the submission has volume grants, which the description need not name. */
   readonly hasGrants?: true
   /** The Git commit of the job's folder, with `-dirty` if tracked files differed. */

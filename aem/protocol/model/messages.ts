@@ -22,6 +22,7 @@ import {
 import { CORES_MAX, PRIORITY_MAX, spanShape, TIME_LIMIT_MS_MAX, gpuRequest, changedLimit } from '../jobspec/index.ts'
 import { checkpointNumber, ROUND_STEPS, replicas } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX, delegationShape } from './delegation.ts'
+import { keyWrap } from './sealed.ts'
 import { readSize } from './size.ts'
 import { assignmentFields, laterUnitEvents, peerListFields, type UnitEvent } from './unit-log.ts'
 import { KEPT_COUNT_MAX, usageRecord } from './usage-record.ts'
@@ -275,6 +276,17 @@ const request = shape.union({
    * `holders`. Other nodes fail with `CONTROLLER_SUPERSEDED`.
    */
   'who-controls': shape.record({ home: shape.peerId }),
+  /**
+   * Asks a node that can read `wrap` to wrap a job's key for `node`. Replies `wrapped`, or `refused` unless that node may
+   * read the job as `update` leaves it, or the owner's signed `reading` names it.
+   */
+  'wrap-key': shape.record({
+    statement,
+    update: shape.optional(statement),
+    reading: shape.optional(statement),
+    wrap: keyWrap,
+    node: shape.peerId,
+  }),
   /** Asks whether a node controls or stores a job. Replies `has` or `refused`. */
   'who-has': shape.record({ jobId: placedJobId }),
   ...custodyRequests,
@@ -284,6 +296,7 @@ const reply = shape.union({
   ...custodyReplies,
   has: shape.record({ isController: shape.boolean }),
   permit: shape.record({ permit: copyPermit }),
+  wrapped: shape.record({ wrap: keyWrap }),
   held: shape.record({}),
   /** `isNew` means that the job was not queued before. `place` is absent until it has been estimated. */
   waiting: shape.record({ isNew: shape.boolean, place: shape.optional(queuePlace) }),

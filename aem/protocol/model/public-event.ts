@@ -12,6 +12,8 @@ import { keptText, leaseText, updateText } from './event-text.ts'
 export function publicEvent(event: JobEvent): JobEvent {
   if (event.type === 'activated')
     return { type: 'sent', name: 'activated', data: `unit ${event.slot}`, number: event.number, atMs: event.atMs }
+  if (event.type === 'key-shared')
+    return { type: 'sent', name: 'key-shared', data: '', number: event.number, atMs: event.atMs }
   if (isRangeEvent(event) || isCustodyEvent(event))
     return { type: 'elements', events: elementEventsIn(event), number: event.number, atMs: event.atMs }
   if (event.type === 'updated')
@@ -30,7 +32,9 @@ export function publicEvent(event: JobEvent): JobEvent {
     return { ...event, events: event.events.map((one) => ({ ...one, event: publicEvent(one.event) })) }
   if (event.type !== 'submitted' && event.type !== 'moved') return event
   const { statement: _statement, ...visible } = event
-  return visible.type === 'submitted' ? { ...visible, body: {} } : visible
+  if (visible.type === 'moved') return visible
+  const { wraps: _wraps, ...submitted } = visible
+  return { ...submitted, body: {} }
 }
 
 /** Returns whether a log entry updates its job or an element. */

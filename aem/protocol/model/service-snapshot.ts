@@ -13,6 +13,7 @@ import {
 } from '../base/index.ts'
 import { COPIES_MAX } from '../jobspec/index.ts'
 import { keeperList } from './keepers.ts'
+import { keyWraps } from './sealed.ts'
 
 const copy = shape.record({
   index: unitIndex,
@@ -39,6 +40,7 @@ export const serviceSnapshot = shape.record({
   startedAtMs: shape.optional(wallMs),
   peerListNumber: shape.optional(eventNumber),
   resizes: shape.optional(shape.list(jobId, NODES_MAX)),
+  wraps: shape.optional(keyWraps),
   suspension: shape.optional(shape.record({ isOn: shape.boolean, by: shape.peerId })),
 })
 

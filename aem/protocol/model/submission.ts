@@ -33,13 +33,14 @@ import {
   type JobDescription,
 } from '../jobspec/index.ts'
 import { lineageOf, type Lineage } from './lineage.ts'
+import { sealedShape } from './sealed.ts'
 import type { Assignment } from './unit-log.ts'
 import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
 import { SERVE_ACTION } from './copy-permit.ts'
 
 /**
  * The signed action that submits a job. Its body is `{ format, controller, description, inputs, key?, loans? }`, with
- * the description as the user wrote it.
+ * the description as the user wrote it. roost's own clients seal the body before they sign it (`sealed.ts`).
  */
 export const SUBMIT_ACTION = 'job.submit'
 /** The `format` in the body of today's submissions. Those that were signed before 0.5 have none. */
@@ -76,6 +77,12 @@ export interface Submission {
   /** The origin. It is signed, so that another node that sees the request cannot run the job a second time. */
   readonly controller: PeerId
   readonly description: JobDescription
+  /** Set if this is only the outline of a job, which has no `loans` and cannot be run. */
+  readonly isSealed?: true
+  /** Set if the job has `loans`, even if they are sealed. */
+  readonly hasGrants?: true
+  /** See `UnitOrder`. */
+  readonly salt?: string
   /** Set if the description's `cores` is 1 because the user wrote that, and not by default. */
   readonly requestsOneCore?: boolean
   /** See `UnitOrder`. */
@@ -115,6 +122,9 @@ const submissionBody = shape.record({
   /** Stands in for the description and inputs when two submissions with one key are compared. */
   fingerprint: shape.optional(sha256),
   loans: shape.optional(shape.list(keyedVolumeGrantShape, VOLUMES_COUNT_MAX)),
+  hasGrants: shape.optional(shape.boolean),
+  salt: shape.optional(shape.text(64)),
+  sealed: shape.optional(sealedShape),
 })
 
 /**
@@ -122,7 +132,8 @@ const submissionBody = shape.record({
  * because only signed files may be staged.
  */
 export function readSubmission(value: unknown): Submission {
-  const { format, controller, description: raw, inputs, key, loans } = submissionBody(value, 'submission')
+  const body = submissionBody(value, 'submission')
+  const { format, controller, description: raw, inputs, key, loans, salt, sealed } = body
   const description = readDescription(raw)
   const unresolved = description.after?.findIndex(({ job }) => !isJobId(job) && !parseElementId(job)) ?? -1
   if (unresolved !== -1) throw malformedJob(['after', unresolved], 'expected a full job id')
@@ -133,9 +144,39 @@ export function readSubmission(value: unknown): Submission {
     if (job !== '' && !isJobId(job) && !parseElementId(job))
       throw malformedJob(['stage', 'from', name], 'expected a full job id')
   }
-  const hasFolder = folderOrderOf(description) !== undefined
-  if (description.stage.here && !hasFolder)
+  if (description.stage.here && !folderOrderOf(description))
     throw malformedJob(['stage', 'here'], 'the folder was not sent; upload it first and set `stage.snapshot`')
+  // A node that opens a sealed job makes this check then.
+  if (!sealed) requireSent(description, body)
+  if (isRegistryImage(description.container) && !description.container.includes('@'))
+    throw malformedJob(['container'], 'expected an image with its digest, as docker://NAME@sha256:HEX')
+  if (description.envFrom && description.envFrom.sha256 === undefined)
+    throw malformedJob(['env-from'], "the environment's files were not sent with the job")
+  const grant = description.children && (value as { readonly grant?: Plain }).grant
+  if (description.children && !grant) throw malformedJob(['children'], 'the job has no signed grant (`job.children`)')
+  if (description.service && serviceGrantOf(value) === undefined)
+    throw malformedJob(['service'], `the job has no grant for its name (\`${SERVE_ACTION}\`)`)
+  const lineage = lineageOf(value)
+  const requestsOneCore = Number((raw as { readonly cores?: unknown }).cores) === 1
+  return {
+    controller,
+    description,
+    ...(requestsOneCore && { requestsOneCore }),
+    ...(sealed && { isSealed: true }),
+    ...((body.hasGrants || Boolean(loans?.length)) && { hasGrants: true }),
+    ...(salt !== undefined && { salt }),
+    ...(format === undefined && { hasFormerDefaults: true }),
+    inputs,
+    ...(key !== undefined && { key }),
+    ...(grant ? { grant } : {}),
+    ...(loans && { loans }),
+    ...(lineage && { lineage }),
+  }
+}
+
+/** Throws unless a submission has the files and grants that its description names. */
+function requireSent(description: JobDescription, { inputs, loans }: Pick<Submission, 'inputs' | 'loans'>): void {
+  const hasFolder = folderOrderOf(description) !== undefined
   const named = new Set(description.stage.in)
   if (inputs.some(({ name }) => name === SECRETS_INPUT)) named.add(SECRETS_INPUT)
   else if (description.secrets) throw malformedJob(['secrets'], 'the values were not sent with the job')
@@ -147,35 +188,14 @@ export function readSubmission(value: unknown): Submission {
     !inputs.every((input) => named.has(input.name))
   )
     throw malformedJob(['stage', 'in'], 'the uploaded files do not match the files listed here')
-  if (isRegistryImage(description.container) && !description.container.includes('@'))
-    throw malformedJob(['container'], 'expected an image with its digest, as docker://NAME@sha256:HEX')
-  if (description.envFrom && description.envFrom.sha256 === undefined)
-    throw malformedJob(['env-from'], "the environment's files were not sent with the job")
   const ungranted = volumesOf(description).find((name) => !loans?.some(({ volume }) => volume === name))
   if (ungranted !== undefined)
     throw malformedJob(['stage'], `the job has no access grant for volume ${ungranted} (\`${VOLUME_GRANT_ACTION}\`)`)
-  const grant = description.children && (value as { readonly grant?: Plain }).grant
-  if (description.children && !grant) throw malformedJob(['children'], 'the job has no signed grant (`job.children`)')
-  if (description.service && serviceGrantOf(value) === undefined)
-    throw malformedJob(['service'], `the job has no grant for its name (\`${SERVE_ACTION}\`)`)
-  const lineage = lineageOf(value)
-  const requestsOneCore = Number((raw as { readonly cores?: unknown }).cores) === 1
-  return {
-    controller,
-    description,
-    ...(requestsOneCore && { requestsOneCore }),
-    ...(format === undefined && { hasFormerDefaults: true }),
-    inputs,
-    ...(key !== undefined && { key }),
-    ...(grant ? { grant } : {}),
-    ...(loans && { loans }),
-    ...(lineage && { lineage }),
-  }
 }
 
 /** Builds a unit's order from the signed submission and the controller's assignment. */
 export function orderOf(submission: Submission, owner: string, assignment: Assignment): UnitOrder {
-  const { description, inputs, loans } = submission
+  const { description, inputs, loans, salt } = submission
   const {
     jobId,
     attempt,
@@ -242,6 +262,7 @@ export function orderOf(submission: Submission, owner: string, assignment: Assig
     owner,
     ...(description.children && { submitsJobs: true }),
     ...(submission.lineage?.submitsJobs && { submitsJobs: true, isChild: true }),
+    ...((description.children || submission.lineage?.submitsJobs) && salt !== undefined && { salt }),
     ...(description.parent && !description.parent.trusted && { writtenBy: description.parent.node }),
     peers,
     ...(hosts && { hosts }),

@@ -17,6 +17,7 @@ import {
 import { savedState, earlierFiles, type SavedState, type EarlierFiles } from './checkpoints.ts'
 import { REPLICAS_COUNT_MAX } from './delegation.ts'
 import { keeperList } from './keepers.ts'
+import { keyWrap, type KeyWrap } from './sealed.ts'
 import { unitHosts, unitOrder, type UnitOrder } from './unit-order.ts'
 import { changedLimit, withTimeLimit } from '../jobspec/index.ts'
 
@@ -72,6 +73,8 @@ export interface Assignment {
   readonly isInterim?: boolean
   /** The signed submission. */
   readonly statement: NonNullable<Plain>
+  /** The key of a sealed submission. */
+  readonly wrap?: KeyWrap
   /** The signed request that changed the reservation's period, if any. */
   readonly modified?: NonNullable<Plain>
   /** The job's latest signed update, if any. */
@@ -104,6 +107,7 @@ export const assignmentFields = {
   keepers: shape.optional(keeperList),
   isInterim: shape.optional(shape.boolean),
   statement,
+  wrap: shape.optional(keyWrap),
   modified: shape.optional(statement),
   update: shape.optional(statement),
   leaseMs: shape.optional(leaseMs),

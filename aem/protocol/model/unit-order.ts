@@ -168,6 +168,8 @@ export interface UnitOrder extends SupervisionOrder, LeaseTerms {
   readonly owner: string
   /** Set if the job has `children`, or shares those of the job that submitted it. */
   readonly submitsJobs?: boolean
+  /** With `submitsJobs`: a random text that keeps the fingerprints of its children from being guessed. */
+  readonly salt?: string
   /** Set in the second case. */
   readonly isChild?: boolean
   /** For a child that is not trusted like its owner: the node of its parent. */
@@ -324,6 +326,7 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
   isInterim: shape.optional(shape.boolean),
   owner: shape.peerId,
   submitsJobs: shape.optional(shape.boolean),
+  salt: shape.optional(shape.text(64)),
   isChild: shape.optional(shape.boolean),
   writtenBy: shape.optional(shape.text(64)),
   peers: shape.list(shape.peerId, NODES_MAX),
@@ -351,6 +354,15 @@ export const unitOrder: Shape<UnitOrder> = shape.record({
 /** Returns whether a unit belongs to a job with tasks on several nodes. */
 export function spansNodes({ tasks, count }: UnitOrder): boolean {
   return tasks !== undefined && count > 1
+}
+
+/** Adds the keys of encrypted volumes, which travel with a job's secrets, to an order's grants. */
+export function withVolumeKeys(order: UnitOrder, keys: ReadonlyMap<string, Uint8Array>): UnitOrder {
+  const loans = order.loans?.map((grant) => {
+    const key = keys.get(grant.volume)
+    return key ? { ...grant, key } : grant
+  })
+  return loans ? { ...order, loans } : order
 }
 
 export function hasVolumeKeys({ loans = [] }: UnitOrder): boolean {

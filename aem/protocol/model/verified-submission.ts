@@ -6,7 +6,10 @@ import {
   type CheckStatement,
   type Submission,
 } from './submission.ts'
+import { wholeBodyOf, type KeyWrap, type SealCipher } from './sealed.ts'
 import { malformedJob } from '../jobspec/index.ts'
+
+type VerifiedParts = Pick<VerifiedSubmission, 'statement' | 'owner' | 'body' | 'inherits' | 'submission'>
 
 /**
  * A submission whose signature, certificate and contents this node has verified. `verify` is the only way to get one, so
@@ -19,25 +22,44 @@ export class VerifiedSubmission implements CheckedStatement {
   readonly owner: string
   readonly body: Plain
   readonly inherits: CheckedStatement['inherits']
-  /** The parsed form of `body`. */
+  /** The parsed form of `body`. For a sealed job, that is its outline. */
   readonly submission: Submission
+  /** The wraps of a sealed job's key that came with it. They are not signed. */
+  readonly wraps: readonly KeyWrap[]
   readonly #check: CheckStatement
 
-  private constructor(statement: NonNullable<Plain>, check: CheckStatement) {
-    const { owner, body, inherits, isCountersigned = false } = check(statement, SUBMIT_ACTION, { fresh: false })
-    this.statement = statement
-    this.owner = owner
-    this.body = body
-    this.inherits = inherits
-    this.submission = readSubmission(body)
+  private constructor(parts: VerifiedParts, check: CheckStatement, wraps: readonly KeyWrap[]) {
+    this.statement = parts.statement
+    this.owner = parts.owner
+    this.body = parts.body
+    this.inherits = parts.inherits
+    this.submission = parts.submission
+    this.wraps = wraps
     this.#check = check
-    if (isCountersigned !== (this.submission.description.parent !== undefined))
-      throw malformedJob(['parent'], 'roost sets this field when a job submits a job')
   }
 
   /** Verifies and parses a signed submission of any age. Throws the errors of `check` and `readSubmission`. */
-  static verify(statement: NonNullable<Plain>, check: CheckStatement): VerifiedSubmission {
-    return new VerifiedSubmission(statement, check)
+  static verify(
+    statement: NonNullable<Plain>,
+    check: CheckStatement,
+    wraps: readonly KeyWrap[] = [],
+  ): VerifiedSubmission {
+    const { owner, body, inherits, isCountersigned = false } = check(statement, SUBMIT_ACTION, { fresh: false })
+    const submission = readSubmission(body)
+    if (isCountersigned !== (submission.description.parent !== undefined))
+      throw malformedJob(['parent'], 'roost sets this field when a job submits a job')
+    return new VerifiedSubmission({ statement, owner, body, inherits, submission }, check, wraps)
+  }
+
+  withWraps(wraps: readonly KeyWrap[]): VerifiedSubmission {
+    return new VerifiedSubmission(this, this.#check, wraps)
+  }
+
+  /** Returns the whole submission, or undefined if this node lacks its key. Throws `JOB_MALFORMED`. */
+  open(cipher: SealCipher | undefined): Submission | undefined {
+    if (!this.submission.isSealed) return this.submission
+    const body = wholeBodyOf(this, this.wraps, cipher)
+    return body === undefined ? undefined : readSubmission(body)
   }
 
   /**

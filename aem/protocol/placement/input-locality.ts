@@ -44,11 +44,11 @@ export class InputLocality {
   }
 
   async of(job: ControlledJob): Promise<InputBytes> {
-    const { id, view, statement } = job
+    const { id, view } = job
     if (!this.#inputs || volumeInputsOf(view.description).length === 0)
       return hasLargeFolder(view.description) ? this.#folders.of(job) : NOTHING
     const submitted = submittedIdOf(id)
-    const known = this.#known.get(submitted) ?? this.#inputs.find(statement).catch(() => NOTHING)
+    const known = this.#known.get(submitted) ?? this.#inputs.find(job.keyed).catch(() => NOTHING)
     this.#known.set(submitted, known)
     const late = this.#context.sleep(INPUT_LOOKUP_MS_MAX).then(
       () => NOTHING,
@@ -64,7 +64,7 @@ export class InputLocality {
     if (this.#prefetching.has(submitted) || this.#prefetching.size === PREFETCH_COUNT_MAX) return
     this.#prefetched.add(job)
     this.#prefetching.add(submitted)
-    for (const node of nodes) await this.#inputs.bring(job.statement, node).catch(() => {})
+    for (const node of nodes) await this.#inputs.bring(job.keyed, node).catch(() => {})
     this.#prefetching.delete(submitted)
     this.#known.delete(submitted)
   }

@@ -8,6 +8,7 @@ import {
   type FindAnswer,
   type InputBytes,
   type JobInputs,
+  type Keyring,
   type JobContext,
   type Leadership,
   type ControllerPorts,
@@ -77,6 +78,7 @@ export interface PlacerPorts
     Pick<ControllerPorts, 'misfitOf' | 'allNodes' | 'folderWorkersOf' | 'roundTripMsTo' | 'reachedFrom'> {
   readonly blocklist: Pick<NodeBlocklist, 'avoided'>
   readonly inputs?: JobInputs | undefined
+  readonly keys?: Keyring | undefined
 }
 
 /** Returns the search with which placement starts, if the job has one unit and takes any matching node. */

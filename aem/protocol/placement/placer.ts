@@ -53,7 +53,11 @@ export class Placer {
     this.#queues = new RemoteQueues(context)
     this.#finder = new NodeFinder(context, ports, leadership, this.#queues, { looksAhead })
     this.quota = ports.quotas && new QuotaGate(context, ports.quotas, (job) => this.#finder.reserved.ownerOf(job))
-    this.#workers = new WorkerClient(context, leadership, this.#finder, { leaseMs, quota: this.quota })
+    this.#workers = new WorkerClient(context, leadership, this.#finder, {
+      leaseMs,
+      quota: this.quota,
+      keys: ports.keys,
+    })
   }
 
   /** Makes one attempt to place or grow a job. Returns the reason if the job must wait. */
@@ -74,7 +78,7 @@ export class Placer {
       if (shortage !== undefined || (await this.#placeFromCache(job))) return shortage
     }
     const found = offers.length > 0 ? offers : await this.#finder.findFor(job)
-    if (typeof found === 'string') return found
+    if (typeof found === 'string') return this.#workers.missingKeyOf(job) ?? found
     if (!isFound(found)) {
       await job.append((view) => rejected(view, found.refusal))
       return found.refusal
@@ -176,7 +180,7 @@ export class Placer {
       if (!refusal.isAnswer) this.#workers.release(job, group, [node], 'the node did not confirm the unit')
       refusals.push(`${this.#context.nameOf(node)}: ${refusal.reason}`)
     }
-    return `no capacity for a unit (${refusals.join('; ')})`
+    return this.#workers.missingKeyOf(job) ?? `no capacity for a unit (${refusals.join('; ')})`
   }
 
   /** Returns whether a node may have confirmed a unit that is not in the job log yet. */
@@ -344,7 +348,7 @@ export class Placer {
   async queue(job: ControlledJob, restMs: number): Promise<boolean> {
     const { description } = job.view
     // A free node would make an offer at once, and then refuse again.
-    if (this.quota?.wasRefused(job)) return false
+    if (this.quota?.wasRefused(job) || this.#workers.missingKeyOf(job) !== undefined) return false
     if (this.#queues.isFresh(job)) return true
     const policy = this.#finder.policyOf(job)
     if (policy.denial !== undefined) return false

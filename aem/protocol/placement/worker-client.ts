@@ -10,8 +10,9 @@ import {
   earlierFilesOf,
   type JobReply,
   type JobRequest,
+  type KeyWrap,
 } from '../model/index.ts'
-import { inBackground, isStopping, reasonOf, type JobContext, type Leadership } from '../ports/index.ts'
+import { inBackground, isStopping, reasonOf, type JobContext, type Keyring, type Leadership } from '../ports/index.ts'
 import { unitSizeOf } from '../jobspec/index.ts'
 import type { QuotaGate } from '../quota/index.ts'
 import type { NodeFinder } from './node-finder.ts'
@@ -22,6 +23,8 @@ import { claimOf } from './remote-queues.ts'
 const ASKED_AT_ONCE = 32
 /** How many times a confirmation is sent before the attempt is aborted. */
 const CONFIRM_TRIES = 2
+/** How long a missing key explains why a job waits. It outlasts the time for which the node is avoided. */
+const MISSING_KEY_MS = 10_000
 /** Passed instead of a reason to release only holds. Nothing was confirmed, so the unit ids can be reused. */
 export const ONLY_HELD = Symbol('only held')
 
@@ -32,13 +35,16 @@ export class WorkerClient {
   readonly #finder: Pick<NodeFinder, 'avoid' | 'policyOf' | 'mayWait' | 'hasNoOtherNode'>
   readonly #leaseMs: number
   readonly #quota: QuotaGate | undefined
+  readonly #keys: Keyring | undefined
+  readonly #missingKeys = new WeakMap<ControlledJob, { readonly reason: string; readonly untilMs: number }>()
 
   constructor(
     context: JobContext,
     leadership: Leadership,
     finder: Pick<NodeFinder, 'avoid' | 'policyOf' | 'mayWait' | 'hasNoOtherNode'>,
-    { leaseMs, quota }: { readonly leaseMs: number; readonly quota: QuotaGate | undefined },
+    { leaseMs, quota, keys }: WorkerClientOptions,
   ) {
+    this.#keys = keys
     this.#quota = quota
     this.#context = context
     this.#leadership = leadership
@@ -153,15 +159,16 @@ export class WorkerClient {
     const { node, hasNoOtherNode, ...asked } = unit
     // However the node was chosen, only this request gives it the submission and the right to fetch the secrets.
     const reason = this.#finder.policyOf(job).withheldFrom(node)
-    if (reason !== undefined)
+    const wrap = reason ?? (job.view.wraps && (await this.#wrapFor(job, node)))
+    if (typeof wrap === 'string')
       return {
-        refusal: { reason, isPermanent: true, isPolicy: true, isAnswer: true, isOver: false },
+        refusal: { reason: wrap, isPermanent: true, isPolicy: true, isAnswer: true, isOver: false },
         isLeased: false,
         promised: {},
       }
     const isAwaited = hasNoOtherNode || (!mayRetryLoss(job.view) && this.#finder.mayWait(job))
     const { statement: modified } = modification ?? job.view.modification ?? {}
-    const update = job.view.update && (job.view.update.statement ?? job.array?.view.update?.statement)
+    const update = job.signedUpdate
     const leaseMs = this.#needsNoLease(node) && !job.view.description.service ? undefined : this.leaseMsOf(job)
     const replicas = (job.view.checkpoints && this.#leadership.replicas) ?? []
     const saved = savedStateOf(job.view, unit.index, replicas)
@@ -180,6 +187,7 @@ export class WorkerClient {
       ...(keepers && { keepers }),
       ...(this.#leadership.isInterim && { isInterim: true }),
       statement: job.statement,
+      ...(wrap && { wrap }),
       ...(modified !== undefined && { modified }),
       ...(update !== undefined && { update }),
       ...(leaseMs !== undefined && { leaseMs }),
@@ -201,6 +209,26 @@ export class WorkerClient {
     })
     if (refusal?.quota) this.#quota?.noteRefusal(job, refusal.quota)
     return { refusal, isLeased, promised }
+  }
+
+  /** Returns a sealed job's key for a node, or why there is none. */
+  async #wrapFor(job: ControlledJob, node: PeerId): Promise<KeyWrap | string | undefined> {
+    try {
+      const wrap = await this.#keys?.wrapFor(job.keyed, node)
+      this.#missingKeys.delete(job)
+      return wrap
+    } catch (thrown) {
+      if (isStopping(thrown)) throw thrown
+      const reason = reasonOf(thrown)
+      this.#missingKeys.set(job, { reason, untilMs: this.#context.runtime.nowMs + MISSING_KEY_MS })
+      return reason
+    }
+  }
+
+  /** Returns the reason if a node that would take a job has just been passed over for lack of its key. */
+  missingKeyOf(job: ControlledJob): string | undefined {
+    const missing = this.#missingKeys.get(job)
+    return missing && missing.untilMs > this.#context.runtime.nowMs ? missing.reason : undefined
   }
 
   leaseMsOf({ view }: ControlledJob): number | undefined {
@@ -256,6 +284,12 @@ export class WorkerClient {
     const semaphore = new Semaphore(ASKED_AT_ONCE)
     await Promise.all(indexes.map((index) => semaphore.run(() => work(index))))
   }
+}
+
+interface WorkerClientOptions {
+  readonly leaseMs: number
+  readonly quota: QuotaGate | undefined
+  readonly keys: Keyring | undefined
 }
 
 /** A worker's refusal, or a failed request. */

@@ -18,6 +18,8 @@ export type {
   JobContext,
   JobInputs,
   JobPorts,
+  KeyedJob,
+  Keyring,
   CommonPorts,
   ControllerPorts,
   ReachedHosts,

@@ -10,7 +10,7 @@ import type {
   NamedQueue,
 } from '../../../overlay/index.ts'
 import type { JobId, UnitId } from '../base/index.ts'
-import type { JobDescription, VolumePath } from '../jobspec/index.ts'
+import type { JobDescription } from '../jobspec/index.ts'
 import type {
   CheckStatement,
   ElementStates,
@@ -19,7 +19,10 @@ import type {
   JobReply,
   JobRequest,
   JobView,
+  KeyWrap,
   ReservationView,
+  SealCipher,
+  SignedBody,
   UnitOrder,
 } from '../model/index.ts'
 import type { KeepersPort } from './keepers.ts'
@@ -42,6 +45,8 @@ export interface JobPorts {
 export interface CommonPorts {
   readonly nodes: NodesPort
   readonly check: CheckStatement
+  /** Opens sealed jobs. If undefined, the node can control them but not run them. */
+  readonly sealCipher: SealCipher | undefined
   /** Decides who may run what on which node. If undefined, nothing is forbidden. */
   readonly policy: PlacementPolicy | undefined
   /** The quotas of members and groups. */
@@ -214,17 +219,37 @@ export interface JobContext {
 /** How many bytes of a job's input each node is known to store. */
 export type InputBytes = ReadonlyMap<PeerId, number>
 
-/** Locates the volume inputs named in a signed submission. */
-export interface JobInputs {
-  find(statement: NonNullable<Plain>): Promise<InputBytes>
-  /** Copies the inputs to a node, if their volumes allow it. */
-  bring(statement: NonNullable<Plain>, node: PeerId): Promise<void>
-  /** Asks for those files at these paths that are only in an archive. It never fails. */
-  recall(statement: NonNullable<Plain>, paths: readonly RecalledPath[]): Promise<InputRecall>
+/** A signed submission, with what decides who can read it. */
+export interface KeyedJob extends SignedBody {
+  readonly statement: NonNullable<Plain>
+  /** The latest signed update, which may have changed `where`. */
+  readonly update?: NonNullable<Plain> | undefined
+  readonly wraps: readonly KeyWrap[]
 }
 
-/** An input. If its path has an array's parameters, `variants` are the paths that it stands for. */
-type RecalledPath = VolumePath & { readonly variants?: readonly string[] | undefined }
+export interface Keyring {
+  /**
+   * Returns a job's key for a node, or undefined if the job is not sealed. If this node can read the key, the caller
+   * answers for the other node's right to it. Otherwise a node that can is asked, and decides; `reading` is a signed read
+   * request of the owner that names the node. Throws `JOB_SEALED` if none gives the key.
+   */
+  wrapFor(job: KeyedJob, node: PeerId, reading?: NonNullable<Plain>): Promise<KeyWrap | undefined>
+  /** Returns a job's new wraps, if these replicas call for more, and whether every node that should have one does. */
+  extend(
+    job: KeyedJob,
+    view: JobView,
+    replicas: readonly PeerId[],
+  ): Promise<{ readonly wraps?: readonly KeyWrap[]; readonly isComplete: boolean }>
+}
+
+/** Locates the volume inputs named in a submission. On a node that cannot open the job, it finds none. */
+export interface JobInputs {
+  find(job: KeyedJob): Promise<InputBytes>
+  /** Copies the inputs to a node, if their volumes allow it. */
+  bring(job: KeyedJob, node: PeerId): Promise<void>
+  /** Asks for those inputs that are only in an archive. It never fails. */
+  recall(job: KeyedJob): Promise<InputRecall>
+}
 
 /** Whether a job's inputs are being recalled. It is unknown while a volume does not answer. */
 export type InputRecall =

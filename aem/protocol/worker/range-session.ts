@@ -6,7 +6,7 @@ import {
   RANGE_COUNT_MAX,
   recordOf,
   SYNCED_COUNT_MAX,
-  VerifiedSubmission,
+  type VerifiedSubmission,
   SESSION_RANGES_MAX,
   packedRecordsOf,
   elementOrderOf,
@@ -25,7 +25,7 @@ import {
 } from '../ports/index.ts'
 import type { RequestOf } from './replies.ts'
 import type { UnitRecord } from './unit-record.ts'
-import { freezingOf, amended } from './verify-order.ts'
+import { freezingOf, openAssigned, amended } from './verify-order.ts'
 import { RangeSlots, type Slot, type SlotHost } from './range-slots.ts'
 
 /** How long results wait for others. A longer time saves commits, but users see progress later. */
@@ -384,7 +384,7 @@ export class RangeSession {
   }
 
   #verify(): Pick<VerifiedSubmission, 'owner' | 'submission'> {
-    const { owner, submission } = VerifiedSubmission.verify(this.#assignment.statement, this.#ports.check)
+    const { owner, submission } = openAssigned(this.#assignment, this.#ports)
     return { owner, submission: amended(submission, owner, this.#assignment, this.#ports) }
   }
 

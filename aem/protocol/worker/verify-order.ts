@@ -19,13 +19,13 @@ import { amend } from '../jobspec/index.ts'
 export function verifyOrder(
   assignment: Assignment,
   { self, crypto }: Pick<Runtime, 'self' | 'crypto'>,
-  ports: Pick<WorkerPorts, 'check' | 'launcher' | 'frozenMsMax' | 'isCluster'>,
+  ports: Pick<WorkerPorts, 'check' | 'sealCipher' | 'launcher' | 'frozenMsMax' | 'isCluster'>,
 ): UnitOrder {
   const { index, peers, absent, controller, jobId, statement } = assignment
   if (peers[index] !== self) throw new RoostError('DENIED', `unit ${index} is not assigned to this node`)
   if (jobIdOf(statement, crypto) !== submittedIdOf(jobId))
     throw new RoostError('DENIED', 'the job id does not match the signed submission')
-  const { owner, submission } = VerifiedSubmission.verify(statement, ports.check)
+  const { owner, submission } = openAssigned(assignment, ports)
   if (submission.controller !== controller)
     throw new RoostError('DENIED', `this job was signed for submission at node ${submission.controller}`)
   if (absent === undefined && submission.description.nodes !== peers.length)
@@ -48,6 +48,17 @@ export function verifyOrder(
   if (modified === undefined || !order.reserved) return order
   const reserved = modifiedSpan(ports.check(modified, signedNameOf('modify'), { fresh: false }), order)
   return { ...order, reserved }
+}
+
+/** Verifies and opens the submission in an assignment. Throws `DENIED` if the assignment lacks its key. */
+export function openAssigned(
+  { statement, wrap }: Assignment,
+  { check, sealCipher }: Pick<WorkerPorts, 'check' | 'sealCipher'>,
+): Pick<VerifiedSubmission, 'owner' | 'submission'> {
+  const verified = VerifiedSubmission.verify(statement, check, wrap && [wrap])
+  const submission = verified.open(sealCipher)
+  if (!submission) throw new RoostError('DENIED', "this node was not given the key to the job's command")
+  return { owner: verified.owner, submission }
 }
 
 /** Verifies the update in an assignment, if it has one, and applies it to the submission. */

@@ -1,13 +1,15 @@
 import type { WholeGrid } from '../../../overlay/contract/index.ts'
-import { asRoostError, requireScope, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, requireScope, RoostError, type Plain } from '../../../overlay/index.ts'
 import {
   hideFailure,
   JOB_ACTIONS,
   JOB_STATES,
+  ownsJobsOf,
   ownUnits,
+  readSubmission,
+  signedNameOf,
   submittedIdOf,
   type JobAction,
-  type JobEvent,
   type JobId,
   type JobView,
   volumesOf,
@@ -28,6 +30,7 @@ import {
   publicJob,
   signerOf,
   viewerHeaders,
+  withWholeBody,
   type Job,
   type JobList,
   type JobListQuery,
@@ -39,6 +42,7 @@ import { withServiceStatus } from './expiry.ts'
 import { interruptionOf, type InterruptionSources } from './interruptions.ts'
 import { storedWithNumber } from './job-numbers.ts'
 import type { JobResolver } from './job-resolver.ts'
+import type { SealedJobs } from './sealed-jobs.ts'
 import type { StaleJobs } from './stale-jobs.ts'
 import { isOn, NODES_LISTED_MAX, nodesOf, placedOn } from './job-nodes.ts'
 import { StartEstimates } from './start-estimates.ts'
@@ -60,7 +64,11 @@ type Dependencies = Pick<
   | 'readers'
   | 'remoteJobs'
 > &
-  Pick<ControllerPorts, 'heirOf'> & { readonly stale: StaleJobs; readonly grid: Pick<WholeGrid, 'resolve'> }
+  Pick<ControllerPorts, 'heirOf'> & {
+    readonly stale: StaleJobs
+    readonly sealed: SealedJobs
+    readonly grid: Pick<WholeGrid, 'resolve'>
+  }
 
 /** Lists, shows and acts on jobs. A request about a job that another node controls is forwarded there. */
 export class JobApi {
@@ -178,7 +186,24 @@ export class JobApi {
   }
 
   async show(prefix: string, call: ApiRequest): Promise<Job> {
-    return this.#asSeenBy(call, await this.#find(prefix, call))
+    const { readers } = this.#dependencies
+    const job = this.#asSeenBy(call, await this.#find(prefix, call))
+    return this.#opened(job, call, (owner) => readers.mayRead({ id: job.id, owner }, call))
+  }
+
+  /**
+   * Fills in the sealed part of a job for its owner. A node that passes a request on does that itself if this one cannot,
+   * so that the key goes to no other.
+   */
+  async #opened(job: Job, call: ApiRequest, isOwner: (submitter: string) => boolean): Promise<Job> {
+    const { sealed } = this.#dependencies
+    if (job.sealed === undefined) return job
+    try {
+      const whole = await (call.caller.via === 'peer' ? sealed.openHere(job.id) : sealed.open(job.id, call))
+      return whole && isOwner(whole.owner) ? withWholeBody(job, whole.body) : job
+    } catch (thrown) {
+      return { ...job, sealed: asRoostError(thrown).message }
+    }
   }
 
   /** A job has its description only if its owner has signed the request. */
@@ -222,20 +247,30 @@ export class JobApi {
 
   /** Returns the job description as its owner signed it. */
   async written(prefix: string, call: ApiRequest): Promise<Record<string, unknown>> {
-    const { agent, readers, remoteJobs } = this.#dependencies
-    const { id, controller } = await this.#resolver.resolve(prefix, call)
-    if (controller !== undefined) {
-      const response = await remoteJobs.ask(id, `/jobs/${id}/description`, forwardedInit(call))
-      return (await boundedJson(response, JOB_BYTES_MAX)) as Record<string, unknown>
-    }
-    readers.require(await agent.find(id), call)
-    const [first] = await agent.events(submittedIdOf(id), 1)
-    const { body } = first as JobEvent & { readonly type: 'submitted' }
-    return (body as { readonly description: Record<string, unknown> }).description
+    const { id } = await this.#resolver.resolve(prefix, call)
+    return ((await this.#ownBody(id, call)) as { readonly description: Record<string, unknown> }).description
+  }
+
+  /** Returns a job's whole submission, if its owner has signed the request. */
+  async #ownBody(id: JobId, call: ApiRequest): Promise<Plain> {
+    const { readers, remoteJobs, sealed } = this.#dependencies
+    // Another member is refused before any key is asked for.
+    const { owner, submittedBy = owner } = await remoteJobs.look(id)
+    readers.require({ id, owner: submittedBy }, call)
+    const whole = await sealed.open(id, call)
+    readers.require({ id, owner: whole.owner }, call)
+    return whole.body
   }
 
   /** Performs a signed job action. Returns the updated job, with its private data only if its owner signed. */
   async perform(action: JobAction, prefix: string, statement: Uint8Array, call: ApiRequest): Promise<Job> {
+    const { check } = this.#dependencies
+    return this.#opened(await this.#perform(action, prefix, statement, call), call, (owner) =>
+      ownsJobsOf(check(decodeStatement(statement), signedNameOf(action), { fresh: false }), owner),
+    )
+  }
+
+  async #perform(action: JobAction, prefix: string, statement: Uint8Array, call: ApiRequest): Promise<Job> {
     const { agent, heirOf, remoteJobs } = this.#dependencies
     const location = await this.#resolver.resolve(prefix, call)
     if (location.controller === undefined && !agent.view(submittedIdOf(location.id))) {
@@ -278,7 +313,10 @@ export class JobApi {
   async ownInput(prefix: string, name: string, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
     const { inputReader, remoteJobs } = this.#dependencies
     const { id } = await this.#resolver.resolve(prefix, call)
-    return inputReader.readForOwner(await remoteJobs.look(submittedIdOf(id)), name, call)
+    // A keeper knows the file only by its hash.
+    const input = readSubmission(await this.#ownBody(id, call)).inputs.find((file) => file.name === name)
+    if (!input) throw new RoostError('RECORD_NOT_FOUND', `the job has no input file ${JSON.stringify(name)}`)
+    return inputReader.readForOwner(await remoteJobs.look(submittedIdOf(id)), input.sha256, call)
   }
 }
 

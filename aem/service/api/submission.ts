@@ -67,7 +67,7 @@ export async function submitJob(
  * Rejects descriptions that can never be satisfied. This is not part of the parser, which must still read the logs of
  * jobs that were accepted without these checks.
  */
-function requireFeasible({ arrangement, nodes, stage }: JobDescription): void {
+export function requireFeasible({ arrangement, nodes, stage }: JobDescription): void {
   if ((arrangement?.placesMin ?? 0) > nodes)
     throw malformedJob(['spread', 'min'], `must not exceed the number of nodes (${nodes})`)
   const fault = patternsFault(stage.out)

@@ -5,18 +5,22 @@ import {
   attributeWarnings,
   jobIdOf,
   keeperList,
+  readSubmission,
+  requireSameJob,
   SUBMIT_ACTION,
   VerifiedSubmission,
   volumesOf,
   type JobView,
   type JobDescription,
+  type SealCipher,
 } from '../../protocol/index.ts'
-import { boundedJson, encodeStatement, JOB_BYTES_MAX, readForm, type Submitted } from '../http/index.ts'
+import { boundedJson, encodeStatement, JOB_BYTES_MAX, openSent, readForm, type Submitted } from '../http/index.ts'
 import { indicatesLeaderChange, LEADER_RETRY_MS, LEADER_WAIT_MS_MAX } from '../peers/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { ExpiryReminders } from './expiring-results.ts'
 import { expiryWarning } from './expiry.ts'
-import { submitJob, type SubmitDependencies } from './submission.ts'
+import type { SealedJobs } from './sealed-jobs.ts'
+import { requireFeasible, submitJob, type SubmitDependencies } from './submission.ts'
 
 /** Timeout for a forwarded submission. The leader has to write the job to several disks. */
 const LEADER_REQUEST_MS = 15_000
@@ -29,6 +33,8 @@ const NO_MAIL = 'this node is not set up to send mail; see `plugins.aem.mail` in
 type Dependencies = SubmitDependencies & {
   readonly audit?: Audit | undefined
   readonly files: Pick<GridFiles, 'mergeOffline'> | undefined
+  readonly sealed: Pick<SealedJobs, 'open'>
+  readonly sealCipher: SealCipher
   readonly earlySearch?: { start(description: JobDescription): void }
 } & Pick<ApiDependencies, 'trust' | 'sendsMail' | 'nodes' | 'misfitOf'>
 
@@ -45,11 +51,12 @@ export class SubmitApi {
   }
 
   /** Accepts a job, or forwards it if another node currently controls this node's jobs. */
-  async submit(request: Request, { caller, signal }: ApiRequest): Promise<Submitted> {
-    const { logGroups, self, check, crypto } = this.#dependencies
-    const form = await readForm(request)
+  async submit(request: Request, call: ApiRequest): Promise<Submitted> {
+    const { agent, logGroups, self, check, crypto, sealed, sealCipher } = this.#dependencies
+    const { caller, signal } = call
+    const { keys, ...form } = await readForm(request)
     // Verify before storing anything. The nonce is used up only when the job is accepted.
-    const verified = VerifiedSubmission.verify(form.statement, check)
+    const verified = VerifiedSubmission.verify(form.statement, check, keys.wraps)
     const submitted = async (
       job: Pick<Submitted, 'id' | 'lacks'> & Partial<JobView>,
       origin = self,
@@ -78,7 +85,16 @@ export class SubmitApi {
     }
     logGroups.requireAccepting()
     const jobId = jobIdOf(form.statement, crypto)
-    if (!logGroups.view(jobId)) await this.#requireMerged(verified.submission.description)
+    const body = openSent(verified.body, keys, sealCipher)
+    const whole = verified.submission.isSealed ? readSubmission(body) : verified.submission
+    requireFeasible(whole.description)
+    if (!logGroups.view(jobId)) await this.#requireMerged(whole.description)
+    /** An idempotency key may have returned an earlier job. */
+    const compared = async (job: Parameters<typeof submitted>[0]): Promise<Submitted> => {
+      if (whole.key !== undefined && job.id !== jobId)
+        requireSameJob({ ...(await sealed.open(job.id, call)), id: job.id }, body, crypto)
+      return submitted(job)
+    }
     const late = AbortSignal.timeout(LEADER_WAIT_MS_MAX)
     let keepers: readonly PeerId[] | undefined
     for (;;) {
@@ -88,15 +104,19 @@ export class SubmitApi {
         const { key, description } = verified.submission
         const mayBeInterim = key === undefined && !description.singleton && !wasOffered && !logGroups.view(jobId)
         const { leader, isInterim } = await logGroups.routeSubmission({ mayBeInterim })
+        if (leader === self && !isInterim) this.#dependencies.earlySearch?.start(description)
+        const shared =
+          keys.jobKey && verified.submission.isSealed
+            ? verified.withWraps(await agent.keys.share(verified, keys.jobKey, logGroups.replicasOf(self)))
+            : verified
         if (isInterim)
-          return { ...(await submitted(await submitJob(form, verified, this.#dependencies, { isInterim }))), isInterim }
+          return { ...(await submitted(await submitJob(form, shared, this.#dependencies, { isInterim }))), isInterim }
         this.#offered.add(jobId)
-        if (leader === self) this.#dependencies.earlySearch?.start(description)
-        if (leader === self) return submitted(await submitJob(form, verified, this.#dependencies))
+        if (leader === self) return compared(await submitJob(form, shared, this.#dependencies))
         // The latest policy may not have reached the leader yet.
         this.#dependencies.policyOf({ owner: verified.owner, description: verified.submission.description }).require()
         keepers ??= logGroups.view(jobId)?.keepers ?? (await this.#dependencies.inputKeeper.keep(form, verified))
-        return submitted(await this.#forward(leader, verified, keepers, signal))
+        return compared(await this.#forward(leader, shared, keepers, signal))
       } catch (thrown) {
         if (asRoostError(thrown).certain && !wasOffered) this.#offered.delete(jobId)
         // Retrying is safe because submission is idempotent.
@@ -109,14 +129,14 @@ export class SubmitApi {
   /** Sends a submission to the leader without its inputs, which the leader may not be allowed to read. */
   async #forward(
     leader: PeerId,
-    { statement }: VerifiedSubmission,
+    { statement, wraps }: VerifiedSubmission,
     keepers: readonly PeerId[],
     signal: AbortSignal,
   ): Promise<Submitted> {
     const response = await this.#dependencies.controllers.ask(leader, `/jobs?keepers=${keepers.join()}`, {
       method: 'POST',
       headers: { 'content-type': 'application/cbor' },
-      body: encodeStatement(statement),
+      body: encodeStatement({ ...(statement as object), ...(wraps.length > 0 && { wraps }) }),
       signal: AbortSignal.any([signal, AbortSignal.timeout(LEADER_REQUEST_MS)]),
     })
     return (await boundedJson(response, JOB_BYTES_MAX)) as Submitted

@@ -79,6 +79,7 @@ export class UnitApi {
 
   async files(prefix: string, index: number, { attempt }: AttemptQuery, call: ApiRequest): Promise<OutputFiles> {
     const job = await this.#jobs.show(prefix, call)
+    if (job.sealed !== undefined) throw new RoostError('JOB_SEALED', job.sealed)
     const stream = await this.#atUnitOf(job, { index, attempt }, call, { path: '/files' }, async (unitId) =>
       bodyOf(Response.json(await this.#local.unitFiles(unitId, call))),
     )

@@ -141,12 +141,12 @@ export class ChildApi {
   async #submit(call: Call): Promise<Submitted> {
     const { crypto, check, logGroups, submissions } = this.#dependencies
     const { parent, submission, node, leadership } = call
-    const { statement: asked, files } = await readForm(call.request)
+    const { statement: asked, files, keys } = await readForm(call.request)
     const limits = call.granted.description.children!
     const submitter = { view: parent.view, submission, limits, node, isTrusted: this.#isTrusted(call) }
     const body = childBodyOf((asked as unknown as SignedStatement).statement, submitter, crypto)
     const statement = this.#sign(call, SUBMIT_ACTION, body, jobsReadBy(readSubmission(body).description))
-    const verified = VerifiedSubmission.verify(statement, check)
+    const verified = VerifiedSubmission.verify(statement, check, keys.wraps)
     const isInterim = leadership.isInterim === true
     const { id, description } = await submitJob({ statement, files }, verified, this.#dependencies, {
       isInterim,

@@ -2,10 +2,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Host, SignedStatement } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
 import { isSha256, SEND_FOLDER_ACTION } from '../../data/folders/index.ts'
-import { readDescription, type JobAgent, type UnitOrder } from '../../protocol/index.ts'
+import { readDescription, type JobAgent, type SealCipher, type UnitOrder } from '../../protocol/index.ts'
 import { readChunkMessage, sendSnapshot, type FolderService } from '../folders/index.ts'
 import type { ControllerClient } from '../peers/index.ts'
 import { bodyOf, decodeStatement, encodeStatement, readForm } from '../http/index.ts'
+import { sealChild } from './child-request.ts'
 
 /** How long a request waits for a controller. Workflow engines give up on a job at the first error. */
 const CONTROLLER_WAIT_MS = 120_000
@@ -25,7 +26,8 @@ const HEADERS = ['content-type', 'accept', 'last-event-id']
 
 interface Dependencies {
   readonly host: Pick<Host, 'grid' | 'trust'>
-  readonly agent: Pick<JobAgent, 'controllerFor'>
+  readonly agent: Pick<JobAgent, 'controllerFor' | 'keys'>
+  readonly sealCipher: SealCipher
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly folders: Pick<FolderService, 'store'>
 }
@@ -83,9 +85,8 @@ export class ParentSocket {
   }
 
   /** Gives a controller the folder that a submission names. If it was not uploaded here, the controller may have it. */
-  async #sendFolderOf({ owner }: UnitOrder, submission: RequestInit, ask: Ask): Promise<void> {
+  async #sendFolderOf({ owner }: UnitOrder, statement: Plain, ask: Ask): Promise<void> {
     const { store } = this.#dependencies.folders
-    const { statement } = await readForm(new Request('http://roost', submission))
     const { sha256 } = readDescription(bodyIn(statement)['description']).stage.snapshot ?? {}
     if (!isSha256(sha256) || (await store.missing({ owner, sha256 })).chunks.length > 0) return
     const unsigned = statement as unknown as SignedStatement
@@ -97,7 +98,9 @@ export class ParentSocket {
     const { agent, controllers } = this.#dependencies
     const { method } = request
     const isSubmission = method === 'POST' && new URL(request.url).pathname === '/aem/jobs'
-    const init = { method: 'POST', headers: relayedHeaders(request), body: await readBody(request) }
+    const sent = { method: 'POST', headers: relayedHeaders(request), body: await readBody(request) }
+    const form = isSubmission ? await readForm(new Request('http://roost', sent)) : undefined
+    const init = form ? { method: 'POST', body: await sealChild(form, order, this.#dependencies) } : sent
     for (let untilMs: number | undefined; ;) {
       const controller = agent.controllerFor(order)
       // A controller that has fallen asleep neither answers nor closes the connection.
@@ -112,7 +115,7 @@ export class ParentSocket {
           const url = `/units/${order.unitId}/children?${new URLSearchParams({ method, path: route })}`
           return controllers.ask(controller, url, { ...content, signal })
         }
-        if (isSubmission) await this.#sendFolderOf(order, init, ask)
+        if (form) await this.#sendFolderOf(order, form.statement, ask)
         const response = await ask(path, init)
         const status = Number(response.headers.get(STATUS_HEADER) ?? response.status)
         const head = { status, headers: relayedHeaders(response) }

@@ -3,17 +3,22 @@ import {
   STATEMENT_AGE_MS_MAX,
   STATEMENT_AHEAD_MS_MAX,
   type PeerId,
+  type Plain,
   type Runtime,
 } from '../../../overlay/index.ts'
 import type { Caller, SignedStatement } from '../../../overlay/contract/index.ts'
 import {
+  amend,
+  commitOf,
   groupsOf,
   jobNumberOf,
   READ_ACTION,
   readReading,
+  readSubmission,
   reservedSizeOf,
   submittedIdOf,
   type CheckStatement,
+  type JobChanges,
   type JobId,
   type JobView,
   ownsJobsOf,
@@ -86,11 +91,12 @@ export function forwardedInit({ caller, statement, signal }: Reading & { readonl
   }
 }
 
-/** Returns a deep copy of a job as its owner may see it. */
+/** Returns a deep copy of a job for its owner. A sealed one has only its outline; see `withWholeBody`. */
 export function ownJob(view: JobView): Job {
   const {
     array,
     hasGrants: _hasGrants,
+    wraps,
     resizes: _resizes,
     peerListNumber: _peerListNumber,
     size: _size,
@@ -106,6 +112,7 @@ export function ownJob(view: JobView): Job {
   return {
     ...(structuredClone(visible) as Omit<Job, 'name' | 'labels' | 'array'>),
     number: jobNumberOf(view.id),
+    ...(wraps && { sealed: 'the job has not been opened' }),
     name,
     labels: { ...labels },
     ...(queue && { queue: queue.name }),
@@ -117,8 +124,29 @@ export function ownJob(view: JobView): Job {
   }
 }
 
+/** Replaces the outline of a job with what its owner has submitted and updated. */
+export function withWholeBody({ sealed: _sealed, ...job }: Job, body: Plain): Job {
+  const { description: submitted, inputs } = readSubmission(body)
+  const { revision } = job.description ?? {}
+  const description =
+    revision === undefined ? submitted : amend(submitted, { revision, changes: (job.changes ?? {}) as JobChanges })
+  const commit = commitOf(body)
+  return {
+    ...job,
+    ...(structuredClone({ description, inputs }) as Pick<Job, 'description' | 'inputs'>),
+    ...(commit && { commit }),
+  }
+}
+
 /** Returns a job as any member may see it, without its description, changes, inputs and commit. */
 export function publicJob(view: JobView): Job {
-  const { description: _description, inputs: _inputs, commit: _commit, changes: _changes, ...visible } = ownJob(view)
+  const {
+    description: _description,
+    inputs: _inputs,
+    commit: _commit,
+    changes: _changes,
+    sealed: _sealed,
+    ...visible
+  } = ownJob(view)
   return visible
 }

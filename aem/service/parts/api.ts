@@ -76,12 +76,12 @@ function servicesOf(parts: Parts): NonNullable<RunningPlugin['services']> {
 
 function routesOf(parts: Parts): Routes {
   const { host, settings, agent, files, common, ledger, controllers, earlySearch } = parts
-  const { launcher, gpus, meters, results, stale, resolver, jobs } = parts
+  const { launcher, gpus, meters, results, stale, resolver, jobs, sealed, sealCipher } = parts
   const { self, nodes, runtime } = host
   const api = apiDependenciesOf(parts)
   const localUnits = new LocalUnitApi({ ...api, files, dataDir: host.dataDir })
   const explainer = new JobExplainer({ ...api, grid: host.grid, runtime, jobs, localUnits })
-  const submissions = new SubmitApi({ ...api, audit: host.audit, files, earlySearch })
+  const submissions = new SubmitApi({ ...api, audit: host.audit, files, earlySearch, sealed, sealCipher })
   const dispatch = async (request: Request, caller: Caller): Promise<Response> => routes.app.fetch(request, { caller })
   const routes: Routes = asRoutes(
     jobRoutes({

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { StepService, BackEnd } from '../../execution/index.ts'
 import { submittedIdOf } from '../../protocol/index.ts'
-import { JobApi, JobResolver, StaleJobs } from '../api/index.ts'
+import { JobApi, JobResolver, SealedJobs, StaleJobs } from '../api/index.ts'
 import { AbsentHolders } from '../peers/index.ts'
 import { ResultService, SandboxFiles } from '../results/index.ts'
 import { LazySavedFiles } from '../resume/index.ts'
@@ -17,6 +17,7 @@ export interface Data extends Sandboxes {
   readonly sandboxFiles: SandboxFiles
   readonly stale: StaleJobs
   readonly resolver: JobResolver
+  readonly sealed: SealedJobs
   readonly jobs: JobApi
 }
 
@@ -46,7 +47,8 @@ export function createData(earlier: Earlier): Data {
     backedUpIds: () => results.backedUpIds(),
   })
   const resolver = new JobResolver({ ...earlier, self, nodes })
-  const jobs = new JobApi({ ...earlier, nodes, trust, grid, stale, heirOf: common.heirOf }, resolver)
+  const sealed = new SealedJobs({ ...earlier, self, crypto: host.runtime.crypto })
+  const jobs = new JobApi({ ...earlier, nodes, trust, grid, stale, sealed, heirOf: common.heirOf }, resolver)
   const results: ResultService = new ResultService({
     host,
     self,
@@ -69,14 +71,14 @@ export function createData(earlier: Earlier): Data {
   })
   shutdown.transfers.defer(() => results.stop())
   const sandboxFiles = new SandboxFiles({ router: results.router, remoteJobs, holders: new AbsentHolders(host) })
-  return { ...createSandboxes(earlier), results, sandboxFiles, stale, resolver, jobs }
+  return { ...createSandboxes(earlier, sealed), results, sandboxFiles, stale, resolver, sealed, jobs }
 }
 
-function createSandboxes(earlier: Earlier): Sandboxes {
+function createSandboxes(earlier: Earlier, sealed: SealedJobs): Sandboxes {
   const { host, settings, agent, files, shutdown, controllers, remoteJobs, check } = earlier
   const { logGroups, folders, checkpoints, launcher, steps } = earlier
   const { self, dataDir } = host
-  const submitterFiles = new SubmitterFiles({ host, files, controllers, check, remoteJobs })
+  const submitterFiles = new SubmitterFiles({ host, files, controllers, check, remoteJobs, sealed })
   const savedFiles = new LazySavedFiles({
     root: join(dataDir, 'saved'),
     folders,

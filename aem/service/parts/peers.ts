@@ -9,7 +9,9 @@ import {
   type CheckStatement,
   type CommonPorts,
   type ControllerPorts,
+  type SealCipher,
 } from '../../protocol/index.ts'
+import { sealCipherOf } from '../../secrets/index.ts'
 import type { ApiDependencies } from '../api/index.ts'
 import { auditedCheck } from '../auditing.ts'
 import { ClientJobs } from '../client-jobs.ts'
@@ -26,6 +28,7 @@ export interface Peers {
   /** The policy without cordons, which only delay a job. */
   readonly lastingPolicy: CommonPorts['policy']
   readonly check: CheckStatement
+  readonly sealCipher: SealCipher
   readonly readers: ReadAccess
   readonly controllers: ControllerClient
   readonly remoteJobs: RemoteJobs
@@ -41,7 +44,8 @@ export function connectPeers({ host, agent, files, ledger }: Basis & Stores): Pe
   const controllers = new ControllerClient(host, (jobId, search) => agent.findController(jobId, search))
   const check = auditedCheck(checkWith(host), host.audit)
   const readers = new ReadAccess(check, host.runtime)
-  const client = host.isClient ? new ClientJobs(host, controllers) : undefined
+  const sealCipher = sealCipherOf(host.self, (peer) => host.secretWith(peer))
+  const client = host.isClient ? new ClientJobs(host, controllers, sealCipher) : undefined
   const env: CallEnv<JobRequest, JobReply> = host.serve(jobWire, client ?? agent)
   const permits = new CopyPermits({ agent, env, check: checkWith(host), runtime: host.runtime })
   host.directory.verifyCopiesWith?.((claim) => permits.verifyCopy(claim))
@@ -57,6 +61,7 @@ export function connectPeers({ host, agent, files, ledger }: Basis & Stores): Pe
       denialOn: (request, node) => host.maintenance.cordonOf?.(node.id) ?? placement.denialOn(request, node),
     },
     check,
+    sealCipher,
     ledger,
     quotas: host.quotas,
     heirOf: (member) => trust.handovers?.().get(member)?.heir,
@@ -71,6 +76,7 @@ export function connectPeers({ host, agent, files, ledger }: Basis & Stores): Pe
     common,
     lastingPolicy: placement,
     check,
+    sealCipher,
     readers,
     controllers,
     remoteJobs,

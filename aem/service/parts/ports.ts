@@ -53,12 +53,12 @@ export function workerPortsOf(parts: Parts): JobPorts['worker'] {
 
 /** Returns the ports through which the scheduler controls jobs. */
 export function controllerPortsOf(parts: Parts): ControllerPorts {
-  const { host, files, common, check, localJobs, archive, remoteJobs } = parts
+  const { host, files, common, localJobs, archive, remoteJobs } = parts
   const { logGroups, folders, fitCheck, growth, notifier, records } = parts
   const { trust } = host
   return {
     ...common,
-    inputs: files && jobInputs(files, check),
+    inputs: files && jobInputs(files, common),
     jobs: localJobs.isClosed ? undefined : localJobs,
     interimJobs: () => localJobs.resumeInterim(),
     archive,

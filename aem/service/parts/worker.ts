@@ -86,14 +86,14 @@ export function createWorker(earlier: Earlier, data: () => Data): Worker {
 
 /** Returns what a back end calls to set up a unit and to answer it. */
 function unitServicesOf(
-  { host, agent, files, cipher, controllers, folders, inputReader, checkpoints }: Earlier,
+  { host, agent, files, cipher, sealCipher, controllers, folders, inputReader, checkpoints }: Earlier,
   data: () => Data,
 ): Omit<Parameters<CreateBackEnd>[0], 'onExit'> {
   return {
     folders,
     async answerParent(order, request): Promise<Response | undefined> {
       const { ParentSocket } = await import('../children/index.ts')
-      return new ParentSocket({ host, agent, controllers, folders }).answer(order, request)
+      return new ParentSocket({ host, agent, controllers, folders, sealCipher }).answer(order, request)
     },
     modules: new ModuleCatalog(),
     fetchInput: inputReader.fetch,

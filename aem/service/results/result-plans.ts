@@ -65,6 +65,7 @@ export class ResultPlans {
       throw thrown
     }
     const { id, description, submittedAtMs } = job
+    if (job.sealed !== undefined) throw new RoostError('JOB_SEALED', job.sealed)
     const events = job.isStale ? await this.#dependencies.stale.events(submittedIdOf(id)) : undefined
     const local = events?.length === 0 && (await this.#fromBackups(id, attempt, call))
     if (local) return local

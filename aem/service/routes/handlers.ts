@@ -10,6 +10,7 @@ import type {
   InJobApi,
   JobApi,
   LocalUnitApi,
+  SealedJobs,
   SubmitApi,
   UnitApi,
   UsageAccounts,
@@ -35,6 +36,7 @@ export interface RouteHandlers {
   readonly namedQueues: () => readonly NamedQueue[]
   readonly submissions: SubmitApi
   readonly jobs: JobApi
+  readonly sealed: SealedJobs
   readonly events: EventApi
   readonly folders: FolderService
   readonly inputKeeper: InputKeeper

@@ -66,6 +66,13 @@ export const routes = {
     request: { headers: readingHeadersSchema, params: jobParamsSchema },
     responses: json(z.record(z.string(), z.unknown()), 'The description in the job file format'),
   }),
+  submission: route('GET /jobs/{id}/submission', {
+    summary:
+      "Get a job's signed submission and its key (for nodes that may read the job, or that its owner reads through)",
+    access: { callers: ['peer'] },
+    request: { headers: readingHeadersSchema, params: jobParamsSchema },
+    responses: json(z.object({ statement: z.string(), wrap: z.string().optional() }), 'Each as CBOR in base64'),
+  }),
   events: route('GET /jobs/{id}/events', {
     summary: "Read a job's events as JSON lines or server-sent events",
     access: { callers: LOCAL_OR_PEER, scope: 'read' },
@@ -89,7 +96,7 @@ export const routes = {
 }
 
 /** Returns the routes that submit, list and inspect jobs. */
-export function submitAndInspectRoutes({ submissions, jobs, events, localUnits, ...keeping }: RouteHandlers) {
+export function submitAndInspectRoutes({ submissions, jobs, sealed, events, localUnits, ...keeping }: RouteHandlers) {
   const { inputKeeper, inputReader, keptJobs } = keeping
   return createRouter()
     .openapi(routes.submit, async (context) =>
@@ -113,6 +120,9 @@ export function submitAndInspectRoutes({ submissions, jobs, events, localUnits, 
     )
     .openapi(routes.written, async (context) =>
       context.json(await jobs.written(jobPrefix(context.req.valid('param').id), requestOf(context)), 200),
+    )
+    .openapi(routes.submission, async (context) =>
+      context.json(await sealed.serve(context.req.valid('param').id, requestOf(context)), 200),
     )
     .openapi(routes.events, async (context) => {
       const id = jobPrefix(context.req.valid('param').id)

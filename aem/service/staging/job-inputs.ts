@@ -1,11 +1,13 @@
 import type { GridFiles, RecallProgress } from '../../../overlay/contract/index.ts'
-import { BoundedMap, type PeerId, type Plain } from '../../../overlay/index.ts'
+import { BoundedMap, type PeerId } from '../../../overlay/index.ts'
 import {
   isTransient,
   VerifiedSubmission,
+  variantsOf,
   volumeInputsOf,
-  type CheckStatement,
+  type CommonPorts,
   type JobInputs,
+  type KeyedJob,
 } from '../../protocol/index.ts'
 
 /** Maximum number of a job's volume inputs that are considered for data locality. */
@@ -21,16 +23,25 @@ interface Asked {
 }
 
 /** Returns the data locality port, which finds the nodes that store a job's inputs and copies inputs to a node. */
-export function jobInputs(files: GridFiles, check: CheckStatement): JobInputs {
-  const inputsOf = (statement: NonNullable<Plain>) => {
-    const { owner, submission } = VerifiedSubmission.verify(statement, check)
-    const { description, loans = [] } = submission
-    return volumeInputsOf(description)
-      .slice(0, INPUTS_COUNT_MAX)
-      .map(({ volume, path }) => {
-        const grant = loans.find((one) => one.volume === volume)!
-        return { volume: files.borrow(owner, grant), path }
-      })
+export function jobInputs(
+  files: GridFiles,
+  { check, sealCipher }: Pick<CommonPorts, 'check' | 'sealCipher'>,
+): JobInputs {
+  const inputsOf = ({ statement, wraps }: KeyedJob) => {
+    const verified = VerifiedSubmission.verify(statement, check, wraps)
+    const { description, loans = [] } = verified.open(sealCipher) ?? {}
+    if (!description) return []
+    return volumeInputsOf(description).map(({ volume, path }) => ({
+      volume,
+      path,
+      // An array asks for the files of all its elements at once, so that each bundle is fetched once.
+      variants: description.array && variantsOf(path, description),
+      lent: () =>
+        files.borrow(
+          verified.owner,
+          loans.find((one) => one.volume === volume)!,
+        ),
+    }))
   }
   const recalls = new BoundedMap<string, Asked>(RECALLS_COUNT_MAX)
   const recallOnce = async (key: string, statement: unknown, ask: () => Promise<RecallProgress> | undefined) => {
@@ -45,34 +56,32 @@ export function jobInputs(files: GridFiles, check: CheckStatement): JobInputs {
     return reply
   }
   return {
-    async recall(statement, paths) {
+    async recall(job) {
+      const { owner, statement } = job
       let isUnknown = false
+      // Staging reports a path that is missing or closed, and a submission that is no longer valid.
+      const fail = (thrown: unknown): undefined => void (isUnknown ||= isTransient(thrown))
       const pending: string[] = []
-      let grants: ReturnType<typeof VerifiedSubmission.verify> | undefined
-      for (const { volume, path, variants } of paths)
+      for (const { volume, path, variants, lent } of (await Promise.resolve(job).then(inputsOf).catch(fail)) ?? [])
         try {
-          grants ??= VerifiedSubmission.verify(statement, check)
-          const { owner, submission } = grants
-          const grant = submission.loans!.find((one) => one.volume === volume)!
-          const lent = () => files.borrow(owner, grant)
           const progress = await (variants
             ? lent().recall?.(path.slice(0, path.lastIndexOf('/', path.indexOf('{')) + 1), variants)
             : recallOnce(`${owner} ${volume}:${path}`, statement, () => lent().recall?.(path)))
           if (progress?.filesCount) pending.push([`${volume}:${path}`, progress.problem].filter(Boolean).join('; '))
         } catch (thrown) {
-          // Staging reports a path that is missing or closed.
-          isUnknown ||= isTransient(thrown)
+          fail(thrown)
         }
       return pending[0] ? { state: 'pending', detail: pending[0] } : { state: isUnknown ? 'unknown' : 'none' }
     },
-    async find(statement) {
-      const found = await Promise.all(inputsOf(statement).map(({ volume, path }) => volume.storesOf(path)))
+    async find(job) {
+      const inputs = inputsOf(job).slice(0, INPUTS_COUNT_MAX)
+      const found = await Promise.all(inputs.map(({ lent, path }) => lent().storesOf(path)))
       const held = new Map<PeerId, number>()
       for (const stores of found) for (const [node, bytes] of stores) held.set(node, (held.get(node) ?? 0) + bytes)
       return held
     },
-    async bring(statement, node) {
-      for (const { volume, path } of inputsOf(statement)) await volume.bring(path, node)
+    async bring(job, node) {
+      for (const { lent, path } of inputsOf(job).slice(0, INPUTS_COUNT_MAX)) await lent().bring(path, node)
     },
   }
 }

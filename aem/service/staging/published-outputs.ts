@@ -31,11 +31,13 @@ export class PublishedOutputs implements Publisher {
     this.#launcher = launcher
   }
 
-  async publish(order: UnitOrder): Promise<void> {
-    const { unitId, publishTo, uploads = [] } = order
+  async publish(logged: UnitOrder): Promise<void> {
+    const { unitId, publishTo, uploads = [] } = logged
     const place = volumePathOf(publishTo ?? '')
     const { jobId, attempt, index } = parseUnitId(unitId)!
     const directory = this.#launcher.directoryOf(unitId)
+    // The unit's log has no volume keys.
+    const order = { ...logged, loans: directory.readOrder()?.order.loans ?? logged.loans ?? [] }
     const stopped = new AbortController()
     this.#underWay.set(unitId, stopped)
     try {

@@ -14,7 +14,10 @@ import {
   submittedIdOf,
   transfersOf,
   VerifiedSubmission,
+  readSubmission,
   type CheckStatement,
+  type JobId,
+  type SignedBody,
   type UnitId,
   type UnitOrder,
 } from '../../protocol/index.ts'
@@ -31,6 +34,7 @@ interface Dependencies {
   readonly controllers: Pick<ControllerClient, 'ask'>
   readonly remoteJobs: Pick<RemoteJobs, 'look'>
   readonly check: CheckStatement
+  readonly sealed: { openHere(jobId: JobId): Promise<SignedBody | undefined> }
 }
 
 type NamedFiles = ReturnType<typeof transfersOf> & { readonly outputs: readonly string[] }
@@ -117,7 +121,7 @@ export class SubmitterFiles {
   }
 
   async #authorize({ unitId, url, statement, caller }: FileRequest): Promise<NamedFiles> {
-    const { host, check, remoteJobs } = this.#dependencies
+    const { host, check, remoteJobs, sealed } = this.#dependencies
     const signed = decodeStatement(statement)
     const { owner, submission } = VerifiedSubmission.verify(signed, check)
     if (owner !== host.trust.user || submission.controller !== host.self)
@@ -127,7 +131,10 @@ export class SubmitterFiles {
     const { units, state } = await remoteJobs.look(jobId)
     if (isFinal(state) || !units.some((unit) => unit.unitId === unitId && unit.node === (caller.peer ?? host.self)))
       throw new RoostError('DENIED', `the caller is not running unit ${unitId}`)
-    return { ...transfersOf(submission.description, unitId), outputs: submission.description.stage.out }
+    const whole = submission.isSealed && (await sealed.openHere(jobId))
+    if (submission.isSealed && !whole) throw new RoostError('BUSY', `this node has yet to load job ${jobId}`)
+    const { description } = whole ? readSubmission(whole.body) : submission
+    return { ...transfersOf(description, unitId), outputs: description.stage.out }
   }
 }
 

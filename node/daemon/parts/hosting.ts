@@ -1,3 +1,4 @@
+import { pairSecretsOf } from '../../keys/index.ts'
 import { MetricsRegistry, type Surface } from '../../api/index.ts'
 import { requireValidPlugins } from '../../config/index.ts'
 import { standardDirectories } from '../../data/index.ts'
@@ -49,6 +50,7 @@ export async function hostPlugins(earlier: Serving, cleanups: AsyncDisposableSta
       admitsGuests: () => admitsGuests(data),
       privateDirs: [data.path, options.userDir, ...standardDirectories()],
       network,
+      secretWith: pairSecretsOf(earlier.nodeKey),
       nodes: discovery,
       gateway: client && (() => client.gateway()),
       trust: vo.trust,

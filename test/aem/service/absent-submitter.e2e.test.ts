@@ -57,6 +57,8 @@ test(
       globSync(`**/inputs/${saving}/checkpoints/-1-0-*`, { cwd: server.home }).length > 0
     await until('the server has the checkpoint', hasArchive, REPLACED_MS)
     await until('it has the inputs', async () => (await server.ask(`/aem/jobs/${dependent}`)).keepers.length === 3)
+    for (const id of [saving, dependent])
+      await until('the server has the key', async () => (await server.run('events', id)).stdout.includes('key-shared'))
     await desktop.kill(desktopDaemon, 'SIGTERM')
     await server.json('node', 'label', 'Door=open')
     expect(await server.run('wait', saving, dependent)).toMatchObject({ status: 0 })

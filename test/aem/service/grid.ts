@@ -136,6 +136,7 @@ export class Grid {
         this.intercept(node, new Request(input, init), (request) =>
           this.#member(peer).surface(request, { via: 'peer', peer: node.id }),
         ),
+      secretWith: (peer) => createHash('sha256').update([node.id, peer].toSorted().join()).digest(),
       service: <Wanted>() => undefined as Wanted,
       metrics: { counter: () => ({ add() {} }), gauge() {} },
     }

@@ -81,6 +81,10 @@ export const jobSchema = z
     expiresAtMs,
     controller: peer,
     description: descriptionSchema.optional().openapi({ description: 'Visible only to the owner, like `inputs`.' }),
+    sealed: z.string().optional().openapi({
+      description:
+        'Why the private part of the job could not be opened. `description` and `inputs` then have placeholders in its place.',
+    }),
     changes: z
       .object({ timeMs: count, memoryBytes: count, cores: count, where: z.string(), priority: z.int(), atOnce: count })
       .partial()

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import {
   childBodyOf,
+  childGrantsOf,
   countersign,
   GRANT_ACTION,
   grantBodyOf,
@@ -42,9 +43,7 @@ async function startParent(fields: object, { seed = 1, tamper = (body: any): Pla
   const agent = (): JobAgent => grid.services.get(leader())!
   const description = { run: 'exit 0 after 600000', ...fields }
   const grant = grid.statement(GRANT_ACTION, grantBodyOf(readDescription(description), origin))
-  const verified = agent().verify(
-    grid.statement(SUBMIT_ACTION, { controller: origin, description, inputs: [], grant, loans: [LOAN] }),
-  )
+  const verified = agent().verify(grid.statement(SUBMIT_ACTION, { controller: origin, description, inputs: [], grant }))
   const accepted = agent().submit(verified)
   await grid.sim.run(1_000)
   const { id } = await accepted
@@ -93,11 +92,7 @@ async function startParent(fields: object, { seed = 1, tamper = (body: any): Pla
 }
 
 test('a child gets no more than its parent, and a countersignature opens no other job', async () => {
-  const mounts = ['home:/in=/in:ro', 'home:/out=/out']
-  const { grid, origin, agent, sign, bodyOf, check, crypto } = await startParent({
-    children: { count: 5, cores: 2 },
-    mounts,
-  })
+  const { grid, origin, agent, sign, bodyOf, check, crypto } = await startParent({ children: { count: 5, cores: 2 } })
   const verify = (...given: Parameters<typeof bodyOf>) => agent().verify(sign(SUBMIT_ACTION, bodyOf(...given)))
   for (const [child, text] of [
     [{ priority: 1 }, 'higher priority'],
@@ -110,15 +105,11 @@ test('a child gets no more than its parent, and a countersignature opens no othe
     [{ stage: { results: [OTHER_JOB] } }, 'only its own children'],
     [{ checkpoint: { from: `${OTHER_JOB}/1` } }, 'only its own children'],
     [{ stage: { here: true, directory: '/a', shared: { name: 'a:/a', user: USER } } }, 'shared file system'],
-    [{ mounts: ['home:/in'] }, 'write to home:/in'],
-    [{ mounts: ['home:/outer:ro'] }, 'read home:/outer'],
-    [{ volumes: ['home'] }, 'write to home:/'],
   ] as const)
     expect(() => verify(child), text).toThrow(text)
   expect(() => verify({}, { isTrusted: true })).toThrow('without isolation')
-  const child = verify({ mounts: ['home:/out/a', 'home:/in:ro'] })
-  expect(child).toMatchObject({ owner: USER, submission: { loans: [LOAN] } })
-  expect(verify({}).submission.loans).toEqual([])
+  const child = verify({})
+  expect(child.owner).toBe(USER)
 
   const by = grid.ids.find((node) => !grid.replicasOf(origin)[0]!.includes(node))!
   expect(() => agent().verify(sign(SUBMIT_ACTION, bodyOf({}), { by }))).toThrow('may not countersign')
@@ -130,6 +121,16 @@ test('a child gets no more than its parent, and a countersignature opens no othe
   expect(act('job.read', jobIdOf(child.statement, crypto)).owner).toBe(USER)
   expect(() => act('job.read', OTHER_JOB)).toThrow('only its own children')
   expect(() => act('job.exec', jobIdOf(child.statement, crypto))).toThrow('not available to jobs')
+})
+
+test('a child gets grants only for what its parent can reach in volumes', () => {
+  const parent = { ...readDescription({ run, mounts: ['home:/in=/in:ro', 'home:/out=/out'] }), loans: [LOAN] }
+  const grantsOf = (child: object) => childGrantsOf(readDescription({ run, ...child }), parent)
+  expect(() => grantsOf({ mounts: ['home:/in'] })).toThrow('write to home:/in')
+  expect(() => grantsOf({ mounts: ['home:/outer:ro'] })).toThrow('read home:/outer')
+  expect(() => grantsOf({ volumes: ['home'] })).toThrow('write to home:/')
+  expect(grantsOf({ mounts: ['home:/out/a', 'home:/in:ro'] })).toEqual([LOAN])
+  expect(grantsOf({})).toEqual([])
 })
 
 describe('in a simulated grid', SLOW, () => {

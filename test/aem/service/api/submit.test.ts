@@ -145,7 +145,7 @@ test.each([
   [{ stage: { from: { in: 'other:/in' }, out: ['result'], to: 'data:/out' } }, 'GROUP_UNREACHABLE'],
 ])('with unmerged offline changes to a volume, submitting %j ends in %s', async (fields, code) => {
   const parsed = { controller: origin, description: readDescription({ run: 'true', ...fields }) }
-  const verify = vi.spyOn(VerifiedSubmission, 'verify').mockReturnValue({ submission: parsed } as never)
+  const verify = vi.spyOn(VerifiedSubmission, 'verify').mockReturnValue({ submission: parsed, body: {} } as never)
   onTestFinished(() => verify.mockRestore())
   const routeSubmission = vi.fn().mockRejectedValue(new RoostError('GROUP_UNREACHABLE', 'no quorum', { certain: true }))
   const mergeOffline = async (volume: string): Promise<void> => {

@@ -41,7 +41,7 @@ async function submitDuringMove(answeredCount: number) {
   }
   const socket = new ParentSocket({
     host: {},
-    agent: { controllerFor: () => controller },
+    agent: { controllerFor: () => controller, keys: { share: async () => [] } },
     controllers: { ask },
     folders: { store: openStore() },
   } as never)
@@ -51,7 +51,10 @@ async function submitDuringMove(answeredCount: number) {
   const sink = remoteSink(encodeStatement(unsigned(SEND_FOLDER_ACTION, { sha256: name.sha256 })), post, local.head)
   await transfer(async (chunks) => chunks.map((chunk) => local.read(chunk)), sink)
   expect(await sink.replicate()).toMatchObject({ isComplete: true })
-  const statement = unsigned(SUBMIT_ACTION, { description: { run: 'true', stage: { snapshot: { ...snapshot } } } })
+  const statement = unsigned(SUBMIT_ACTION, {
+    inputs: [],
+    description: { run: 'true', stage: { snapshot: { ...snapshot } } },
+  })
   return post('/jobs', { method: 'POST', body: formOf({ statement, files: SECRET }) })
 }
 

@@ -52,6 +52,7 @@ export function Details({ job, names }: Props): JSX.Element {
         />
       </Card>
       <Card title="Request">
+        {job.sealed !== undefined && <p class="muted">The command cannot be shown: {job.sealed}.</p>}
         {job.description ? (
           <Request description={job.description} />
         ) : (
