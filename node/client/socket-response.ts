@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http'
+import { countBufferGarbage } from '../../lib/common/index.ts'
 
 /** Statuses for which a `Response` must not have a body. */
 const BODILESS = new Set([101, 204, 205, 304])
@@ -93,7 +94,10 @@ export class SocketResponse implements Response {
 
   async *#chunks(): AsyncGenerator<Uint8Array<ArrayBuffer>, void, void> {
     try {
-      yield* this.#incoming
+      for await (const chunk of this.#incoming as AsyncIterable<Uint8Array<ArrayBuffer>>) {
+        countBufferGarbage(chunk.length)
+        yield chunk
+      }
     } catch (cause) {
       throw this.#toError(cause)
     }
