@@ -36,6 +36,7 @@ export const THRESHOLDS: readonly Threshold[] = [
   ['aem/data/folders/transfer.ts UNASKED_CHUNKS_BYTES_MAX', 'total', 'folder'],
   ['aem/execution/folders/unit-folders.ts REUSED_BYTES_MIN', 'total', 'folder'],
   ['aem/data/store/chunk-files.ts UNSYNCED_BYTES_MAX', 'total', 'folder'],
+  ['aem/data/store/chunk-files.ts UNPACKED_BYTES_MAX', 'each', 'folder'],
   ['aem/data/folders/scan/local-snapshot.ts RETAINED_BYTES_MAX', 'total', 'folder'],
   ['aem/service/folders/download.ts READ_BYTES_MAX', 'total', 'folder'],
   ['aem/execution/folders/unit-folders.ts REUSED_ENTRIES_MIN', 'count', 'folder'],

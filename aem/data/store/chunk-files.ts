@@ -26,9 +26,11 @@ const CHECKSUMS_COUNT_MAX = 16_384
 const LARGE_BYTES_MIN = 64 * 1024
 /** Fewer small chunks than this get a file each, so that edits do not add many tiny packs to the index. */
 const PACKED_COUNT_MIN = 8
+/** Once a transfer has given this much a file each, its large chunks share packs, which take a hundredth of the flushes. */
+const UNPACKED_BYTES_MAX = 16 * 1024 ** 2
 const PACKS = 'packs'
 
-/** A directory of files that are named by their SHA-256, in 16 subdirectories, and of packs of small chunks. */
+/** A directory of files that are named by their SHA-256, in 16 subdirectories, and of packs of chunks. */
 export class ChunkFiles {
   readonly packs: ChunkPacks
   readonly #root: string
@@ -39,6 +41,8 @@ export class ChunkFiles {
   readonly #syncing = new Mutex()
   readonly #checksums = new BoundedMap<string, number>(CHECKSUMS_COUNT_MAX)
   #unsyncedBytes = 0
+  /** How much was written since the last `sync`. */
+  #transferBytes = 0
   #failure: Error | undefined
   #mayClone = process.platform === 'linux'
 
@@ -70,7 +74,7 @@ export class ChunkFiles {
 
   /** Makes an open, empty file a reflink of a large chunk, without verifying it. Returns whether it could. */
   clone({ sha256, bytes }: Chunk, fd: number): boolean {
-    if (!this.#mayClone || bytes < LARGE_BYTES_MIN) return false
+    if (!this.#mayClone || bytes < LARGE_BYTES_MIN || this.packs.sizeOf(sha256) !== undefined) return false
     try {
       copyFileSync(this.#pathOf(sha256), `/proc/self/fd/${fd}`, constants.COPYFILE_FICLONE_FORCE)
       return true
@@ -81,8 +85,11 @@ export class ChunkFiles {
     }
   }
 
-  /** Stores chunks, and yields after each file. They survive a power failure only after `sync`. */
-  *write(chunks: readonly NamedChunk[]): Generator<void, void, void> {
+  /**
+   * Stores chunks, and yields after each file. They survive a power failure only after `sync`. A large chunk for which
+   * `isWholeFile` holds keeps a file of its own, so that it can be cloned.
+   */
+  *write(chunks: readonly NamedChunk[], isWholeFile: (sha256: string) => boolean): Generator<void, void, void> {
     const unpacked = chunks.filter(({ sha256 }) => this.packs.sizeOf(sha256) === undefined)
     const small = unpacked.filter(({ data }) => data.length < LARGE_BYTES_MIN)
     const isPacked = small.length >= PACKED_COUNT_MIN
@@ -90,9 +97,21 @@ export class ChunkFiles {
     for (const { sha256, data } of unpacked) {
       const isLarge = data.length >= LARGE_BYTES_MIN
       if (isPacked && !isLarge) continue
-      this.#writeFile(this.#pathOf(sha256), data)
+      if (isLarge && this.#transferBytes >= UNPACKED_BYTES_MAX && !isWholeFile(sha256)) this.#append({ sha256, data })
+      else this.#writeFile(this.#pathOf(sha256), data)
       if (isLarge) this.#checksums.set(sha256, crc32(data))
       yield
+    }
+  }
+
+  #append(chunk: NamedChunk): void {
+    // The open pack may yet be lost, so it must not stand in for a file that is durable.
+    if (this.sizeOf(chunk.sha256) === chunk.data.length) return
+    try {
+      this.#noteWrite(this.packs.append(chunk), chunk.data.length)
+    } catch (thrown) {
+      this.#onLoss()
+      throw diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
     }
   }
 
@@ -102,10 +121,15 @@ export class ChunkFiles {
     } catch (thrown) {
       throw diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
     }
-    countBufferGarbage(data.length)
+    this.#noteWrite(path, data.length)
+  }
+
+  #noteWrite(path: string, bytes: number): void {
+    countBufferGarbage(bytes)
+    this.#transferBytes += bytes
     this.#unsynced.add(path)
     this.#unsyncedDirectories.add(dirname(path)).add(this.#root)
-    this.#unsyncedBytes += data.length
+    this.#unsyncedBytes += bytes
     if (this.#unsyncedBytes >= UNSYNCED_BYTES_MAX && this.#unsynced.size <= SINGLE_SYNCS_COUNT_MAX) {
       this.#unsyncedBytes = 0
       void this.#syncing.run(() => this.#flush())
@@ -115,6 +139,8 @@ export class ChunkFiles {
   /** Makes the chunks durable. Throws if that fails, or has failed in the background since the last call. */
   sync(): Promise<void> {
     return this.#syncing.run(async () => {
+      this.packs.seal()
+      this.#transferBytes = 0
       const directories = [...this.#unsyncedDirectories]
       this.#unsyncedDirectories.clear()
       await this.#flush(directories)

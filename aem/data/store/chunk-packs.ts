@@ -5,7 +5,11 @@ import { sizeOfChunks, TimeSlice, type Chunk } from '../folders/index.ts'
 /**
  * Creating a file costs ten times as much as hashing and sending 2 kB, so the small chunks of a batch share one. A pack
  * holds `MAGIC`, the number of chunks, a row for each with its SHA-256 and size, and then their content. Numbers have
- * 32 bits, big-endian. A pack never changes, except that the hash of a damaged chunk is overwritten with zeros.
+ * 32 bits, big-endian. A row whose hash is all zeros is unused, or that of a damaged chunk.
+ *
+ * The large chunks of a long transfer arrive one by one, and are appended to an *open* pack that starts with unused rows.
+ * A crash can leave that pack incomplete, which loses all of it, so it must be sealed before its chunks count as durable.
+ * A sealed pack never changes, except that damaged chunks are erased.
  */
 
 const MAGIC = 'RPK1'
@@ -13,6 +17,9 @@ const HEAD_BYTES = 8
 const HASH_BYTES = 32
 const ROW_BYTES = HASH_BYTES + 4
 const ERASED = '00'.repeat(HASH_BYTES)
+/** The limits of an open pack. Larger ones save few flushes, and take longer to rewrite during garbage collection. */
+const OPEN_ROWS_COUNT = 128
+const OPEN_BYTES_MAX = 32 * 1024 ** 2
 
 export interface NamedChunk {
   readonly sha256: string
@@ -31,6 +38,8 @@ interface Index {
   readonly packs: Map<string, number>
   readonly places: Map<string, Place>
   isComplete: boolean
+  /** The pack that takes appended chunks, and its next row. */
+  open?: { readonly pack: string; readonly row: number } | undefined
 }
 
 /** A directory of packs, with an index in memory that is rebuilt from their rows. */
@@ -61,19 +70,42 @@ export class ChunkPacks {
   /** Stores chunks in a new pack. */
   write(chunks: readonly NamedChunk[]): void {
     const [index, path] = [this.#loaded, `${this.#root}/${randomUUID()}`]
-    const head = Buffer.alloc(HEAD_BYTES + chunks.length * ROW_BYTES)
-    head.write(MAGIC)
-    head.writeUInt32BE(chunks.length, MAGIC.length)
-    for (const [row, { sha256, data }] of chunks.entries()) {
-      head.write(sha256, rowOffset(row), 'hex')
-      head.writeUInt32BE(data.length, rowOffset(row) + HASH_BYTES)
-    }
+    const head = emptyHead(chunks.length)
+    for (const [row, chunk] of chunks.entries()) rowOf(chunk).copy(head, rowOffset(row))
     this.#writeFile(path, Buffer.concat([head, ...chunks.map(({ data }) => data)]))
     addPack(
       index,
       path,
       chunks.map(({ sha256, data }) => ({ sha256, bytes: data.length })),
     )
+  }
+
+  /** Adds a chunk to the open pack, and returns that pack's path. After an error, all chunks of that pack are gone. */
+  append(chunk: NamedChunk): string {
+    const index = this.#loaded
+    const { pack, row } = index.open ?? { pack: `${this.#root}/${randomUUID()}`, row: 0 }
+    const [usedBytes, bytes] = [index.packs.get(pack) ?? 0, chunk.data.length]
+    const offset = rowOffset(OPEN_ROWS_COUNT) + usedBytes
+    try {
+      if (row === 0) this.#writeFile(pack, emptyHead(OPEN_ROWS_COUNT))
+      using file = openFile(pack, 'r+')
+      writeAt(file.fd, offset, chunk.data)
+      writeAt(file.fd, rowOffset(row), rowOf(chunk))
+    } catch (thrown) {
+      this.release()
+      rmSync(pack, { force: true })
+      throw thrown
+    }
+    index.packs.set(pack, usedBytes + bytes)
+    index.places.set(chunk.sha256, { pack, row, offset, bytes })
+    const hasRoom = row + 1 < OPEN_ROWS_COUNT && usedBytes + bytes < OPEN_BYTES_MAX
+    index.open = hasRoom ? { pack, row: row + 1 } : undefined
+    return pack
+  }
+
+  /** Makes further chunks go to a new pack. */
+  seal(): void {
+    this.#index.open = undefined
   }
 
   /** Removes a damaged chunk, and leaves the rest of its pack. */
@@ -109,6 +141,7 @@ export class ChunkPacks {
    * make durable. Nothing may be written meanwhile.
    */
   async retain(wanted: ReadonlySet<string>, sync: () => Promise<void>): Promise<void> {
+    this.seal()
     await this.refresh()
     const [{ packs, places }, slice] = [this.#loaded, new TimeSlice()]
     const kept = Map.groupBy(
@@ -197,6 +230,20 @@ function readRows(path: string): Chunk[] | undefined {
   return table.length + sizeOfChunks(rows) === size ? rows : undefined
 }
 
+function emptyHead(rowsCount: number): Buffer {
+  const head = Buffer.alloc(rowOffset(rowsCount))
+  head.write(MAGIC)
+  head.writeUInt32BE(rowsCount, MAGIC.length)
+  return head
+}
+
+function rowOf({ sha256, data }: NamedChunk): Buffer {
+  const row = Buffer.allocUnsafe(ROW_BYTES)
+  row.write(sha256, 'hex')
+  row.writeUInt32BE(data.length, HASH_BYTES)
+  return row
+}
+
 function rowOffset(row: number): number {
   return HEAD_BYTES + row * ROW_BYTES
 }
@@ -210,10 +257,18 @@ function readAt(fd: number, position: number, bytes: number): Buffer {
   return buffer.subarray(0, readSync(fd, buffer, { position }))
 }
 
-function openIfPresent(path: string, flags: 'r' | 'r+'): (Disposable & { readonly fd: number }) | undefined {
+function writeAt(fd: number, position: number, data: Uint8Array): void {
+  for (let done = 0; done < data.length;) done += writeSync(fd, data, done, data.length - done, position + done)
+}
+
+function openFile(path: string, flags: 'r' | 'r+'): Disposable & { readonly fd: number } {
+  const fd = openSync(path, flags)
+  return { fd, [Symbol.dispose]: () => closeSync(fd) }
+}
+
+function openIfPresent(path: string, flags: 'r' | 'r+'): ReturnType<typeof openFile> | undefined {
   try {
-    const fd = openSync(path, flags)
-    return { fd, [Symbol.dispose]: () => closeSync(fd) }
+    return openFile(path, flags)
   } catch (thrown) {
     return unlessMissing(thrown as NodeJS.ErrnoException)
   }

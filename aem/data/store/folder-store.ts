@@ -1,7 +1,7 @@
 import { closeSync, mkdirSync, openSync, rmSync, statSync, utimesSync } from 'node:fs'
 import { readdir, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { asRoostError, Mutex, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, BoundedSet, Mutex, RoostError } from '../../../overlay/index.ts'
 import { diskError } from '../disk/index.ts'
 import {
   BATCH_BYTES_MAX,
@@ -59,6 +59,7 @@ const CHECK_MS = 1_000
 const UNCHECKED_BYTES_MAX = 4 * 1024 ** 2
 /** How long chunks that were seen on disk count as stored for the snapshots that follow, without another look. */
 const SEEN_MS_MAX = 3_600_000
+const SUSPECTS_COUNT_MAX = 1_000
 
 interface Loaded {
   readonly manifest: DecodedManifest
@@ -87,6 +88,8 @@ export class FolderStore {
   /** Keeps garbage collection from removing chunks while a snapshot is being written or checked. */
   readonly #mutex = new Mutex()
   readonly #writeListeners = new Set<() => void>()
+  /** The snapshots in which a read has found damage. Their next check reads every chunk, since damage seldom comes alone. */
+  readonly #suspects = new BoundedSet<string>(SUSPECTS_COUNT_MAX)
   #lastUse = { key: '', atMs: 0 }
   /** How much may be written before the free space is measured again. */
   #allowance = { bytes: 0, untilMs: 0 }
@@ -104,6 +107,7 @@ export class FolderStore {
   /** Returns the chunks to store next. If there are none, the snapshot is durable. Throws `DISK_FULL` if it cannot fit. */
   async missing(name: SnapshotName): Promise<Missing> {
     this.touch(name)
+    await this.#removeDamaged(name)
     if (this.#loaded.get(snapshotKey(name))?.isComplete) return { chunks: [], bytes: 0 }
     const missing = await this.#mutex.run(() => this.#findMissing(name))
     await this.#requireSpace(missing.bytes)
@@ -113,6 +117,7 @@ export class FolderStore {
   /** Returns the chunks to store next for part of a snapshot. A part is only a cache, and is not made durable. */
   async missingIn(name: SnapshotName, part: SnapshotPart): Promise<Missing> {
     this.keepInUse(name)
+    await this.#removeDamaged(name)
     const found = await this.#mutex.run(() => this.#load(name))
     if (Array.isArray(found)) return { chunks: found.filter(({ sha256 }) => !this.has(name, sha256)), bytes: 0 }
     this.#remember(name, found)
@@ -126,6 +131,16 @@ export class FolderStore {
     const bytes = sizeOfChunks(chunks)
     await this.#requireSpace(bytes)
     return { chunks: chunks.slice(0, MISSING_COUNT_MAX), bytes }
+  }
+
+  async #removeDamaged(name: SnapshotName): Promise<void> {
+    if (!this.#suspects.has(snapshotKey(name))) return
+    const [files, slice] = [this.#chunksOf(name.owner), new TimeSlice()]
+    for (const { sha256 } of await this.#referencesOf(name)) {
+      files.read(sha256)
+      if (slice.isOver) await slice.next()
+    }
+    this.#suspects.delete(snapshotKey(name))
   }
 
   async #requireSpace(bytes: number): Promise<void> {
@@ -151,7 +166,9 @@ export class FolderStore {
     await this.#mutex.run(async () => {
       const [files, slice] = [this.#chunksOf(name.owner), new TimeSlice()]
       await files.packs.load()
-      for (const _ of files.write(chunks.map((data, at) => ({ data, sha256: hashes[at] ?? sha256Of(data) })))) {
+      const named = chunks.map((data, at) => ({ data, sha256: hashes[at] ?? sha256Of(data) }))
+      const listed = this.#loaded.get(snapshotKey(name))?.chunks
+      for (const _ of files.write(named, (sha256) => listed?.isWholeFile(sha256) ?? false)) {
         for (const listener of this.#writeListeners) listener()
         if (slice.isOver) await slice.next()
       }
@@ -212,9 +229,10 @@ export class FolderStore {
   }
 
   /** Reads a chunk. Throws `OBJECT_CORRUPT` if it is damaged or gone; `missing` then asks for it again. */
-  read({ owner }: SnapshotName, sha256: string): Uint8Array {
-    const data = this.#chunksOf(owner).read(sha256)
+  read(name: SnapshotName, sha256: string): Uint8Array {
+    const data = this.#chunksOf(name.owner).read(sha256)
     if (data) return data
+    this.#suspects.add(snapshotKey(name))
     this.#loaded.clear()
     throw new RoostError('OBJECT_CORRUPT', 'part of the stored folder is missing or damaged', {
       hint: 'submit the job again, which sends that part again',

@@ -7,6 +7,7 @@ export class SnapshotChunks {
   /** The head, and the content that an earlier snapshot lacks. */
   readonly #added: ReadonlyMap<string, number>
   #all: ReadonlyMap<string, number> | Promise<ReadonlyMap<string, number>> | undefined
+  #wholeFiles: ReadonlySet<string> | undefined
 
   private constructor(manifest: Manifest, head: readonly Chunk[], added: ReadonlyMap<string, number>) {
     this.#manifest = manifest
@@ -23,6 +24,16 @@ export class SnapshotChunks {
 
   async has(sha256: string): Promise<boolean> {
     return this.#added.has(sha256) || (await this.sizes()).has(sha256)
+  }
+
+  /** Returns whether some file consists of just this chunk. */
+  isWholeFile(sha256: string): boolean {
+    this.#wholeFiles ??= new Set(
+      this.#manifest.entries.flatMap((entry) =>
+        entry.type === 'file' && entry.chunks.length === 1 ? entry.chunks : [],
+      ),
+    )
+    return this.#wholeFiles.has(sha256)
   }
 
   /** Returns the size of every chunk, including those of the head. */

@@ -1,9 +1,10 @@
 import { globSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
-import { sha256Of } from '../../../../aem/data/folders/index.ts'
+import { describe, expect, test } from 'vitest'
+import { chunksOf, sha256Of } from '../../../../aem/data/folders/index.ts'
 import type { FolderStore, SnapshotName } from '../../../../aem/data/store/index.ts'
+import { SLOW } from '../../../support/long-test.ts'
 import { failCalls, failFlushes } from '../failing-disk.ts'
-import { folderWith, openStore, upload } from '../folders/fixture.ts'
+import { folderWith, noise, openStore, upload } from '../folders/fixture.ts'
 
 const NEEDED = [0, 1, 2, 20, 21, 22]
 const textOf = (at: number): string => `<${at}>`.padEnd(100, '.')
@@ -68,6 +69,57 @@ test.for([
   nowMs += 3_600_000
   await store.collectGarbage()
   expect(packsOf(store)).toEqual([])
+})
+
+test('after finding one damaged chunk, asks again for all that are damaged', async () => {
+  const [store, folder] = [openStore(), folderOf(20)]
+  const name = await upload(store, folder)
+  const [pack] = packsOf(store)
+  writeFileSync(pack!, readFileSync(pack!, 'latin1').replace('<7>', '<x>').replace('<9>', '<x>'), 'latin1')
+  expect(() => read(store, name, 7)).toThrow('damaged')
+  expect((await upload(store, folder)).sentBytes).toBe(200)
+  expect(range(20).map((at) => read(store, name, at))).toEqual(range(20).map(textOf))
+})
+
+describe('a long transfer', SLOW, () => {
+  const MIB = 1024 ** 2
+  const uploadCut = (store: FolderStore, folder: string): ReturnType<typeof upload> =>
+    upload(store, folder, 'owner', 'content-defined')
+
+  async function expectStored({ root }: FolderStore, name: SnapshotName, content: Buffer): Promise<void> {
+    const restarted = openStore({}, root)
+    expect((await restarted.missing(name)).chunks).toEqual([])
+    const [entry] = (await restarted.manifest(name)).entries.filter((one) => one.type === 'file')
+    const chunks = Array.from(chunksOf(entry!), ({ sha256 }) => restarted.read(name, sha256))
+    expect(Buffer.concat(chunks).equals(content)).toBe(true)
+  }
+
+  test('packs the chunks of large files, flushes the packs, and leaves whole files for cloning', async () => {
+    const [store, a, b, flushed] = [openStore(), noise(56 * MIB), noise(MIB / 2, 1), new Set<string>()]
+    failFlushes((path) => !flushed.add(path))
+    const name = await uploadCut(store, folderWith({ a, b }))
+    expect(packsOf(store)).toHaveLength(2)
+    expect(packsOf(store).filter((pack) => !flushed.has(pack))).toEqual([])
+    expect(globSync(`${store.root}/*/chunks/?/${sha256Of(b)}`)).toHaveLength(1)
+    await expectStored(store, name, a)
+  })
+
+  test.for(['is full', 'cannot flush'])('loses nothing of an earlier one if the disk %s', async (how) => {
+    const [store, first, second] = [openStore(), noise(20 * MIB), noise(20 * MIB, 1)]
+    const [earlier, folder] = [await uploadCut(store, folderWith({ a: first })), folderWith({ a: second })]
+    let writesCount = 0
+    const isPack = (path: string): boolean => path.includes('/packs/')
+    const fault =
+      how === 'is full'
+        ? failCalls('writeSync', 'ENOSPC', (path) => isPack(path) && ++writesCount > 6)
+        : failFlushes(isPack)
+    await expect(uploadCut(store, folder)).rejects.toMatchObject({
+      code: how === 'is full' ? 'DISK_FULL' : 'STORE_FAILED',
+    })
+    fault.repair()
+    await expectStored(store, earlier, first)
+    await expectStored(store, await uploadCut(store, folder), second)
+  })
 })
 
 /** Stores two packs of 20 chunks for `owner`, of which a job needs the first three each. Returns its snapshot. */

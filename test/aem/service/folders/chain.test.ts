@@ -1,5 +1,6 @@
 // @module-tag slow
 import { once } from 'node:events'
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { encode } from 'cborg'
 import { expect, onTestFinished, test } from 'vitest'
@@ -185,8 +186,19 @@ async function start(
       const shipment = await services[at]!.keep(verifyJob({ statement }, { check, crypto: runtime.crypto }))
       await shipment.sendTo(IDS[to]!)
     },
-    async stage(at: number, controller = 0, part?: SnapshotPart) {
-      const order = { owner: 'owner', jobId: 'job', keepers: [IDS[controller]] } as never
+    /** Flips a bit in the large chunks of node `at` that have these places in the order of their hashes. */
+    damage(at: number, places: readonly number[]) {
+      const paths = globSync(`${directories[at]}/folders/*/chunks/?/*`).filter(
+        (path) => readFileSync(path).length > 100_000,
+      )
+      for (const path of paths.sort().filter((_, place) => places.includes(place)))
+        writeFileSync(
+          path,
+          readFileSync(path).map((byte, offset) => (offset === 0 ? byte ^ 1 : byte)),
+        )
+    },
+    async stage(at: number, controller = 0, part?: SnapshotPart, holders: readonly number[] = []) {
+      const order = { owner: 'owner', jobId: 'job', keepers: [controller, ...holders].map((one) => IDS[one]) } as never
       using _folder = await services[at]!.open(order, snapshot, {
         signal: new AbortController().signal,
         onProgress() {},
@@ -226,6 +238,15 @@ test('a replica that may not read a folder cannot open it with a ticket of its o
   await expect(grid.ask(1, 0, '/folders/read', { method: 'POST', body: read })).rejects.toMatchObject({
     code: 'DENIED',
   })
+})
+
+test('a worker gets the chunks that are damaged on one holder from another', async () => {
+  const grid = await start(2)
+  await grid.send()
+  grid.damage(0, [0, 1, 2])
+  grid.damage(1, [3, 4])
+  await grid.stage(2, 0, undefined, [1])
+  expect(await grid.holders()).toContain(2)
 })
 
 test('a small folder takes one request for each replica', async () => {
