@@ -109,7 +109,7 @@ const LAYERS = [
     'reservations',
     'watch',
   ],
-  ...['policy', 'quota', 'why', 'worker', 'placement', 'controller', 'agent'],
+  ...['policy', 'quota', 'why', 'worker', 'placement', 'custody', 'controller', 'agent'],
 ]
 
 /** The files to lint, in one run before the first test. */
