@@ -20,14 +20,12 @@ export {
   openFile,
   openOutput,
   OUTPUT_FILES_MAX,
-  packSandbox,
   Patterns,
   patternsFault,
   HoldersDown,
   HolderWait,
   waitForHolders,
   type FetchInput,
-  type FetchSaved,
   type FileSource,
   type SandboxSource,
   type Waiter,
@@ -105,3 +103,4 @@ export { findProcesses } from './unit-processes.ts'
 export { type SetupDependencies } from './unit-setup.ts'
 export type { JournaledElement } from './runners/index.ts'
 export { SAVED_NAME } from './environment.ts'
+export { Remover } from './system/index.ts'

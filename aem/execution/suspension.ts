@@ -60,7 +60,6 @@ export async function resume(directory: UnitDirectory, freezer: Freezer): Promis
 
 /** Cleans up after a checkpoint that a daemon restart interrupted, and resumes the unit. */
 export async function endPacking(directory: UnitDirectory, freezer: Freezer): Promise<void> {
-  await directory.removeArchives()
   if (!directory.isBeingPacked) return
   await resume(directory, freezer)
   directory.isBeingPacked = false

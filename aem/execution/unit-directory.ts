@@ -50,7 +50,7 @@ import { restoreOrder, storedOrderOf, type StoredOrder } from './stored-order.ts
  * - `reclaimed`, while the machine's owner has suspended the unit
  * - `over-quota`, if the unit was killed for exceeding its disk limit
  * - in a runner (runners/runner.ts): `request`, and `takeover` once it belongs to one element
- * - `checkpoint-N` archives, and `packing` while one is being written
+ * - `packing`, while the unit is frozen for a checkpoint
  *
  * Each start gets a unique directory name, so that a late shim cannot use the directory of a later start.
  */
@@ -492,16 +492,6 @@ export class UnitDirectory {
     this.removeNote('suspended')
   }
 
-  /** Returns the path of a checkpoint's archive. */
-  archive(checkpoint: number): string {
-    return this.#file(`${ARCHIVE_PREFIX}${checkpoint}`)
-  }
-
-  /** Removes all checkpoint archives. */
-  async removeArchives(): Promise<void> {
-    for (const name of await readdir(this.path)) if (name.startsWith(ARCHIVE_PREFIX)) rmSync(this.#file(name))
-  }
-
   /** True if the unit is suspended only for a checkpoint, so that no user will resume it. */
   get isBeingPacked(): boolean {
     return existsSync(this.#file('packing'))
@@ -661,8 +651,6 @@ export interface Takeover {
   readonly journal: UnitId
   readonly earlier: UnitUsage
 }
-
-const ARCHIVE_PREFIX = 'checkpoint-'
 
 /** The fixed width of a changed time limit, which fits a year in milliseconds. */
 const LIMIT_CHARS = 12

@@ -25,10 +25,8 @@ import {
   fetchRemoteInputs,
   ItemLists,
   Staging,
-  unpackSandbox,
   waitForHolders,
   type FetchInput,
-  type FetchSaved,
   type SandboxSource,
   type Waiter,
 } from './staging/index.ts'
@@ -44,6 +42,7 @@ import {
   pidPlaceOf,
   prepareOverlay,
   type IsolatedView,
+  type UnitUser,
 } from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { startShellShim, watchWrapper, type StartedShim, type ShimOptions } from './shim/index.ts'
@@ -86,7 +85,11 @@ export interface SetupDependencies {
   /** The node's size limit for a sandbox. */
   readonly diskBytesMax?: number | undefined
   /** Required to start units from checkpoints. */
-  readonly fetchSaved?: FetchSaved
+  readonly restoreCheckpoint?: (
+    unit: { readonly order: UnitOrder; readonly directory: UnitDirectory },
+    user: UnitUser | undefined,
+    signal: AbortSignal,
+  ) => Promise<void>
   /** Required to give a resumable job the files of its earlier attempts. */
   readonly restoreFiles?: (
     unit: { readonly order: UnitOrder; readonly directory: UnitDirectory },
@@ -245,22 +248,9 @@ export class UnitSetup {
   }
 
   async #restore({ order, directory, confinement, preparation }: Unit): Promise<void> {
-    const { fetchSaved } = this.#dependencies
-    if (!fetchSaved) throw new RoostError('UNIT_FAILED', 'this node cannot fetch checkpoints')
-    const archive = directory!.archive(savedNumberOf(order)!)
-    await fetchSaved(order, archive, preparation.signal)
-    // Unpack as the unit's user, as when packing. Remaining files change owner when the unit starts.
-    if (confinement?.user) await directory!.changeOwner(confinement.user)
-    await unpackSandbox(archive, directory!.work, confinement?.user, await this.#unpackPrefix(directory!, confinement))
-    await directory!.removeArchives()
-  }
-
-  /** Isolates tar if it would otherwise unpack another member's archive with the rights of the daemon's user. */
-  async #unpackPrefix({ work, tmp, view }: UnitDirectory, confinement: Unit['confinement']): Promise<string[]> {
-    if (!confinement?.guard || confinement.user) return []
-    await mkdir(view, 0o700)
-    const own = { work, tmp, cwd: work, root: view, socketDirectory: undefined, peersDirectory: undefined }
-    return confinedPrefix(this.#dependencies.capabilities!.isolator!, { hasNetwork: false, guard: {} }, own)
+    const { restoreCheckpoint } = this.#dependencies
+    if (!restoreCheckpoint) throw new RoostError('UNIT_FAILED', 'this node cannot fetch checkpoints')
+    await restoreCheckpoint({ order, directory: directory! }, confinement?.user, preparation.signal)
   }
 
   async #fetchInputs(unit: Unit): Promise<void> {

@@ -195,6 +195,7 @@ export type {
   JobPorts,
   CommonPorts,
   ControllerPorts,
+  CheckpointOrder,
   CopyOrder,
   CopyState,
   KeepersPort,

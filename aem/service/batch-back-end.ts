@@ -18,7 +18,7 @@ export type Dependencies = Pick<
   | 'fetchInput'
   | 'cipher'
   | 'folders'
-  | 'fetchSaved'
+  | 'restoreCheckpoint'
   | 'restoreFiles'
   | 'sandboxSource'
   | 'inheritResults'

@@ -2,7 +2,6 @@ import { isAbsolute, join } from 'node:path'
 import { StateFile } from '../../lib/common/disk/index.ts'
 import type { Host } from '../../overlay/contract/index.ts'
 import { parseBytes, parseDurationMs, RoostError, shape } from '../../overlay/index.ts'
-import { CHECKPOINTS_BYTES_MAX } from '../data/store/index.ts'
 import { SharedFileSystems, type GpuSettings } from '../execution/index.ts'
 import {
   KEEP_MS,
@@ -177,6 +176,8 @@ function preemptsOf({ preempt = false }: Config): boolean {
   if (typeof preempt === 'boolean') return preempt
   throw new RoostError('CONFIG_MALFORMED', 'plugins.aem.preempt must be true or false')
 }
+
+const CHECKPOINTS_BYTES_MAX = 256 * 1024 ** 3
 
 /** Reads `plugins.aem.checkpoints`, the size limit for the checkpoints stored on this node. */
 function checkpointBytesOf({ checkpoints }: Config): number | undefined {

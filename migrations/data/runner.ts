@@ -5,6 +5,7 @@ import { refuseEarlierReleases } from './001-refuse-earlier-releases.ts'
 import { keepGpusVisible } from './002-keep-gpus-visible.ts'
 import { sharePublishedRows } from './003-share-published-rows.ts'
 import { dropOnlyCopyMarks } from './004-drop-only-copy-marks.ts'
+import { storeCheckpointsAsSnapshots } from './005-store-checkpoints-as-snapshots.ts'
 
 /**
  * Changes the files of a locked data directory, which may be empty. It must have the same result if it is killed at any
@@ -18,6 +19,7 @@ export const MIGRATIONS: readonly Migration[] = [
   keepGpusVisible,
   sharePublishedRows,
   dropOnlyCopyMarks,
+  storeCheckpointsAsSnapshots,
 ]
 
 /** Throws `STORE_FAILED` if a newer release has used the directory. It changes nothing. */

@@ -1,7 +1,8 @@
 import { RoostError, asRoostError, type CallEnv, type PeerId } from '../../overlay/index.ts'
 import type {
   JobId,
-  JobView,
+  CheckpointOrder,
+  CopyState,
   Saver,
   SavedState,
   UnitId,
@@ -68,8 +69,7 @@ export function saverOf(env: Time, machine: SavingMachine): Saver {
     },
     saveChanges: async (unitId, saving) => {
       const bytes = await saver.pack(unitId, saving.checkpoint)
-      await saver.give(unitId, saving)
-      return { snapshot: [saving.checkpoint, bytes].map((part) => String(part).padStart(32, '0')).join(''), bytes }
+      return { snapshot: await saver.give(unitId, saving), bytes }
     },
     pack: async (unitId) => {
       await env.sleep(env.rng.below(100))
@@ -95,29 +95,24 @@ export function saverOf(env: Time, machine: SavingMachine): Saver {
           `only ${copiesCount} of ${replicas.length} replicas stored the checkpoint`,
         )
       work.saved.set(key, Math.min(done, work.saved.get(key) ?? Infinity))
+      return [checkpoint, done].map((part) => String(part).padStart(32, '0')).join('')
     },
   }
   return saver
 }
 
-/** Copies a job's checkpoints from the reachable replicas that have them to others. */
+/** Checks that a keeper has all `unitsCount` parts of a checkpoint, and copies them. */
 export function copyWork(
-  { id, checkpoints }: JobView,
-  from: readonly PeerId[],
-  to: readonly PeerId[],
+  { jobId, checkpoint, from, to }: CheckpointOrder,
+  unitsCount: number,
   reach: Reach,
-): void {
-  for (const { number, unitsCount } of checkpoints?.kept ?? [])
-    for (let place = 0; place < unitsCount; place++) {
-      const key = workKey(id, number, place)
-      const done = from.map((replica) => reach(replica)?.work.kept.get(key)).find((one) => one !== undefined)
-      if (done === undefined) throw new RoostError('RECORD_NOT_FOUND', `no replica provides checkpoint ${number}`)
-      for (const replica of to) {
-        const there = reach(replica)
-        if (!there) throw new RoostError('PEER_UNREACHABLE', 'the replica is unreachable')
-        there.work.kept.set(key, done)
-      }
-    }
+): CopyState {
+  const [source, target] = [reach(from), reach(to ?? from)]
+  if (!source || !target) throw new RoostError('PEER_UNREACHABLE', 'the keeper is unreachable')
+  const keys = Array.from({ length: unitsCount }, (_, place) => workKey(jobId, checkpoint, place))
+  if (!keys.every((key) => source.work.kept.has(key))) return 'lacking'
+  for (const key of keys) target.work.kept.set(key, source.work.kept.get(key)!)
+  return 'stored'
 }
 
 /** How long a unit tries to fetch its checkpoint before its start fails. */

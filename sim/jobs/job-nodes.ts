@@ -169,7 +169,11 @@ export class JobNodes implements JobsGrid {
         policy: undefined,
         isOverdue: (node) => logGroups.isOverdue(node),
         copy: (order) => this.inputs.copy(order, env, (from, to) => this.services.has(to) && this.#reaches(from, to)),
-        copyCheckpoints: async (job, to) => copyWork(job, logGroups.replicasOf(job.controller), [self, to], reach),
+        copyCheckpoint: async (order) => {
+          const { kept = [] } = this.services.get(self)?.view(order.jobId)?.checkpoints ?? {}
+          const copy = kept.find(({ number }) => number === order.checkpoint)
+          return copy ? copyWork(order, copy.unitsCount, reach) : 'lacking'
+        },
       },
       onJobEvent: (event, view) => {
         this.internalError ??= this.inputs.faultIn(event, view)

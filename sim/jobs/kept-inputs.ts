@@ -37,7 +37,10 @@ export class KeptInputs {
 
   /** Checks the invariant that a log names as keepers only machines that have the inputs. */
   faultIn(event: JobEvent, { id }: JobView): string | undefined {
-    const lacking = event.type === 'kept' ? event.keepers.find((node) => !this.holdersOf(id).has(node)) : undefined
+    const lacking =
+      event.type === 'kept' && !event.checkpoint
+        ? event.keepers.find((node) => !this.holdersOf(id).has(node))
+        : undefined
     return lacking && `${id}: its log names ${lacking} as a keeper, which does not have its inputs`
   }
 }

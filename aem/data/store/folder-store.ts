@@ -187,8 +187,10 @@ export class FolderStore {
     return { promise, [Symbol.dispose]: dispose }
   }
 
-  has({ owner }: SnapshotName, sha256: string): boolean {
-    return this.#chunksOf(owner).sizeOf(sha256) !== undefined
+  /** With `bytes`, a chunk that a crash has cut short does not count. */
+  has({ owner }: SnapshotName, sha256: string, bytes?: number): boolean {
+    const storedBytes = this.#chunksOf(owner).sizeOf(sha256)
+    return storedBytes !== undefined && storedBytes === (bytes ?? storedBytes)
   }
 
   /** Returns the chunks of a snapshot, stored or not, or undefined until its manifest is stored. */

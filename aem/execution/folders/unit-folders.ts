@@ -160,7 +160,7 @@ export class UnitFolders {
     const tracked = this.#copies.get(unit)
     this.#copies.delete(unit)
     if (unit.order.folder?.here) this.#dependencies.folders?.offerResults(unit.order.owner, unit.directory!)
-    // The sandbox of a unit that exits for a checkpoint is archived afterwards.
+    // The sandbox of a unit that exits for a checkpoint is captured afterwards.
     if (tracked === undefined || unit.order.checkpoint) return
     const [{ copy }, directory] = [tracked, unit.directory!]
     const isRewritten = this.#rewriteCheckOf(unit, copy)

@@ -169,7 +169,7 @@ export async function withBaselineInside<Result>(
   await rm(carried, { force: true })
   const file = await open(carried, 'wx')
   try {
-    // tar runs as the unit's user.
+    // A checkpoint has only what the unit's user may read.
     await file.chmod(0o644)
     await file.writeFile(JSON.stringify([...stamps]))
     return await pack()
@@ -179,7 +179,7 @@ export async function withBaselineInside<Result>(
   }
 }
 
-/** Makes the stamps of rewritten files match no file, because an archive does not keep change times. */
+/** Makes the stamps of rewritten files match no file, because a checkpoint does not keep change times. */
 async function spoilRewritten(sandbox: Sandbox, stamps: Map<string, Stamp>): Promise<void> {
   const [isTouched, slice] = [touchTestOf(sandbox), new TimeSlice()]
   for (const found of walk(sandbox.work, WHOLE)) {

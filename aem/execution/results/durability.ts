@@ -42,7 +42,7 @@ export async function flushUnit(order: UnitOrder, directory: UnitDirectory, flus
 function* pathsOf(order: UnitOrder, directory: UnitDirectory, entries: ResultEntries): Generator<string, void, void> {
   const { path, work, tmp, sandboxParents } = directory
   yield* [dirname(path), path]
-  // The sandbox of a unit that exits for a checkpoint is archived afterwards, with its baseline.
+  // The sandbox of a unit that exits for a checkpoint is captured afterwards, with its baseline.
   for (const name of order.checkpoint ? [...RECORDS, 'baseline', 'baseline-amendments', 'baseline-inherited'] : RECORDS)
     if (lstatSync(join(path, name), { throwIfNoEntry: false })?.size) yield join(path, name)
   if (entries.length === 0) return

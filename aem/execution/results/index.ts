@@ -34,7 +34,7 @@ export {
   type Baseline,
   type ScanObserver,
 } from './changes.ts'
-export { isCache, isInCache, type Found, type Visit } from './sandbox-walk.ts'
+export { isCache, isInCache, walk, type Found, type Visit } from './sandbox-walk.ts'
 export { listsDeclared, SandboxResults, type UnitResults } from './sandbox-results.ts'
 export { DISCARDED_REASON, isDiscarded, mayBeTruncated } from './damage.ts'
 export { flushUnit } from './durability.ts'

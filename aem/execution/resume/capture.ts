@@ -66,7 +66,7 @@ interface CaptureOptions {
   readonly only?: ReadonlySet<string> | undefined
   readonly bytesMax: number
   /** Stores a chunk, whose buffer is reused afterwards. */
-  readonly write: (chunk: Uint8Array) => Promise<void>
+  readonly write: (chunk: Uint8Array, sha256: string) => Promise<void>
 }
 
 type Sandbox = Parameters<typeof differenceOf>[0] & { readonly tmp: string }
@@ -287,7 +287,7 @@ class FileReader {
     const chunks: Chunk[] = []
     for (const data of cutChunks(size, 'content-defined', (into, position) => readSync(fd, into, { position }))) {
       const sha256 = sha256Of(data)
-      if (!this.#stored.has(sha256)) await this.#options.write(data)
+      if (!this.#stored.has(sha256)) await this.#options.write(data, sha256)
       this.#stored.add(sha256)
       chunks.push({ sha256, bytes: data.length })
       if (data.length < size && this.#slice.isOver) await this.#slice.next()

@@ -29,6 +29,7 @@ const NAMES = [
   'reap.sh',
   'report-orphans.sh',
   'runner.pl',
+  'set-times.pl',
   'sftp-server.pl',
   'shim.pl',
   'shim.sh',

@@ -7,12 +7,10 @@ export {
   INPUTS_TIMEOUT_MS,
   Staging,
   type FetchInput,
-  type FetchSaved,
   type SandboxSource,
 } from './inputs.ts'
 export { listOutputs, openFile, openOutput, OUTPUT_FILES_MAX } from './outputs.ts'
 export { Patterns, patternsFault } from './patterns.ts'
-export { packSandbox, unpackSandbox } from './sandbox-archive.ts'
 export { openVolumeFor } from './volume-inputs.ts'
 export { accessTo, connectTo, type SecretValues } from './servers.ts'
 export type { TransferLimits } from './download.ts'

@@ -24,9 +24,6 @@ import { fetchFromVolume } from './volume-inputs.ts'
 /** Streams a submitted input file from a replica of the job's log. It and its stream may throw `HoldersDown`. */
 export type FetchInput = (order: UnitOrder, name: string, signal: AbortSignal) => Promise<ReadableStream<Uint8Array>>
 
-/** Downloads the checkpoint archive that a unit starts from to `path`, which must not exist. */
-export type FetchSaved = (order: UnitOrder, path: string, signal: AbortSignal) => Promise<void>
-
 /** Locates a file in the sandbox of another job with the same owner, or on the submit node. */
 export type SandboxSource = (order: UnitOrder, file: RemoteFile) => FileSource
 

@@ -32,6 +32,7 @@ const NUMBERS = {
   sendmmsg: { x64: 307, arm64: 269, riscv64: 269 },
   sendmsg: { x64: 46, arm64: 211, riscv64: 211 },
   sendto: { x64: 44, arm64: 206, riscv64: 206 },
+  utimensat: { x64: 280, arm64: 88, riscv64: 88 },
   socket: { x64: 41, arm64: 198, riscv64: 198 },
 } as const satisfies Record<string, Partial<Record<NodeJS.Architecture, number>>>
 

@@ -1,9 +1,11 @@
 import { asRoostError, Backoff, type PeerId } from '../../../overlay/index.ts'
 import { checkpointGapMs, awaitsFinalCheckpoint, nextCheckpoint } from '../actions/index.ts'
 import { FOLLOW_MS, SAVE_BACKOFF, SAVE_SILENCE_MS, shorten, STEP_BACKOFF } from '../base/index.ts'
+import type { ChooseKeepers } from '../custody/index.ts'
+import { RESUMED_UNITS_MAX } from '../jobspec/index.ts'
 import { type ControlledJob } from '../log/index.ts'
 import {
-  delegatesOf,
+  CHECKPOINT_KEEPERS_MAX,
   isActive,
   isRunning,
   isUnitOver,
@@ -18,17 +20,11 @@ import {
   type JobReply,
   type JobRequest,
 } from '../model/index.ts'
-import {
-  inBackground,
-  isStopping,
-  reasonOf,
-  retryForever,
-  unlessStopping,
-  type JobContext,
-  type Leadership,
-} from '../ports/index.ts'
+import { inBackground, isStopping, reasonOf, retryForever, unlessStopping, type JobContext } from '../ports/index.ts'
 
 type SaveRequest = JobRequest & { readonly type: 'save' }
+
+type Saved = JobReply & { readonly type: 'saved' }
 
 const KEEP_ALIVE_MS = SAVE_SILENCE_MS / 6
 
@@ -46,11 +42,11 @@ const KEEP_ALIVE_MS = SAVE_SILENCE_MS / 6
  */
 export class Checkpointer {
   readonly #context: JobContext
-  readonly #leadership: Leadership
+  readonly #chooseKeepers: ChooseKeepers
 
-  constructor(context: JobContext, leadership: Leadership) {
+  constructor(context: JobContext, chooseKeepers: ChooseKeepers) {
     this.#context = context
-    this.#leadership = leadership
+    this.#chooseKeepers = chooseKeepers
   }
 
   /** Takes a placed job's checkpoints until its attempt ends. `advance` logs the consequences of unit exits. */
@@ -78,28 +74,31 @@ export class Checkpointer {
 
   async #make(job: ControlledJob, checkpoint: number): Promise<void> {
     const units = savedUnits(job.view)
-    const keepers = checkpointReplicasOf(this.#leadership)
+    const keepers = await this.#chooseKeepers(
+      job.view,
+      units.map(({ node }) => node!),
+    )
     const round: Round = { job, checkpoint, units, keepers, failure: undefined }
     const hasSteps = units.length > 1
     // If the units exit with `CHECKPOINTED_CODE` during a round that fails, another one can still save them.
     const isLastChance = !hasSteps || units.every(isUnitOver)
-    const bytes = await (hasSteps ? this.#saveInSteps(round) : this.#askAll(round))
+    const replies = await (hasSteps ? this.#saveInSteps(round) : this.#askAll(round))
     await retryForever(this.#context, job.id, () =>
       job.append((view) => {
         if (!isPendingCheckpoint(view, checkpoint)) return undefined
         if (round.failure !== undefined) return failed(view, round.failure, isLastChance)
-        return { type: 'checkpointed', checkpoint, unitsCount: units.length, bytes, keepers }
+        return checkpointed(round, replies)
       }),
     )
     if (hasSteps && job.view.checkpoints?.kept.at(-1)?.number !== checkpoint) this.#tellAll(round, 'abort')
     job.wakeAll()
   }
 
-  async #saveInSteps(round: Round): Promise<number> {
+  async #saveInSteps(round: Round): Promise<Saved[]> {
     inBackground(this.#context, round.job.id, this.#keepAlive(round))
-    let bytes = 0
-    for (const step of ROUND_STEPS) bytes = await this.#askAll(round, step)
-    return bytes
+    let replies: Saved[] = []
+    for (const step of ROUND_STEPS) replies = await this.#askAll(round, step)
+    return replies
   }
 
   /** Keeps repeating the first request, so that workers that wait for a slower one do not give up. */
@@ -111,17 +110,17 @@ export class Checkpointer {
     }
   }
 
-  /** Polls all workers until they are done, and returns the total size in bytes. A failure is recorded in the round. */
-  async #askAll(round: Round, step?: RoundStep): Promise<number> {
+  /** Polls all workers until they are done, and returns their replies. A failure is recorded in the round. */
+  async #askAll(round: Round, step?: RoundStep): Promise<Saved[]> {
     const options = { isWanted: () => isOpen(round) }
-    const sizes = await Promise.all(
+    const replies = await Promise.all(
       round.units.map(async ({ index, node }, place) => {
         const reply = await askToSave(this.#context, node!, requestFor(round, place, step), options)
         if (reply?.type === 'refused') round.failure ??= `unit ${index}: ${reply.reason}`
-        return reply?.type === 'saved' ? reply.bytes : 0
+        return reply?.type === 'saved' ? [reply] : []
       }),
     )
-    return sizes.reduce((one, other) => one + other, 0)
+    return replies.flat()
   }
 
   /** Sends each worker a request once, without waiting. */
@@ -166,9 +165,21 @@ export async function askToSave(
   return undefined
 }
 
-/** Returns the nodes that store the checkpoints of an origin's jobs. */
-export function checkpointReplicasOf({ origin, delegation, replicas }: Leadership): PeerId[] {
-  return [...new Set(replicas ?? [origin, ...delegatesOf(delegation)])]
+function checkpointed({ checkpoint, units, keepers }: Round, replies: readonly Saved[]): JobEventPayload {
+  const sandboxes = replies.flatMap(({ snapshot }) => snapshot ?? [])
+  return {
+    type: 'checkpointed',
+    checkpoint,
+    unitsCount: units.length,
+    bytes: replies.reduce((sum, { bytes }) => sum + bytes, 0),
+    keepers: keepersAsked(replies, keepers),
+    ...(sandboxes.length === units.length && units.length <= RESUMED_UNITS_MAX && { sandboxes }),
+  }
+}
+
+/** Returns the keepers that the workers have asked. They differ from `chosen` if an earlier controller began the save. */
+export function keepersAsked(replies: readonly Saved[], chosen: readonly PeerId[]): PeerId[] {
+  return [...new Set(replies.flatMap(({ keepers = chosen }) => keepers))].slice(0, CHECKPOINT_KEEPERS_MAX)
 }
 
 interface Round {

@@ -1,6 +1,7 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { checkpointGapMs } from '../actions/index.ts'
 import { FOLLOW_MS, shorten, spanText } from '../base/index.ts'
+import type { ChooseKeepers } from '../custody/index.ts'
 import { resumeOf } from '../jobspec/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import {
@@ -8,11 +9,12 @@ import {
   isUnplaced,
   unsavedAttemptOf,
   type JobEventPayload,
+  type JobReply,
   type JobView,
   type UnsavedAttempt,
 } from '../model/index.ts'
-import { retryForever, type JobContext, type Leadership, type NodesPort } from '../ports/index.ts'
-import { askToSave, checkpointReplicasOf } from './checkpointer.ts'
+import { retryForever, type JobContext, type NodesPort } from '../ports/index.ts'
+import { askToSave, keepersAsked } from './checkpointer.ts'
 
 /**
  * The default interval between copies grows with an attempt's age, between these limits. A shorter one loses less work
@@ -33,12 +35,12 @@ type Outcome = JobEventPayload & { readonly type: 'checkpointed' | 'checkpoint-f
  */
 export class FileSaver {
   readonly #context: JobContext
-  readonly #leadership: Leadership
+  readonly #chooseKeepers: ChooseKeepers
   readonly #nodes: NodesPort
 
-  constructor(context: JobContext, leadership: Leadership, nodes: NodesPort) {
+  constructor(context: JobContext, chooseKeepers: ChooseKeepers, nodes: NodesPort) {
     this.#context = context
-    this.#leadership = leadership
+    this.#chooseKeepers = chooseKeepers
     this.#nodes = nodes
   }
 
@@ -83,11 +85,14 @@ export class FileSaver {
     isWanted: (view: JobView) => boolean,
   ): Promise<Outcome> {
     const checkpoint = (job.view.checkpoints?.lastNumber ?? 0) + 1
-    // A majority of the replicas that are up includes a machine other than the worker, if there is one.
-    const keepers = checkpointReplicasOf(this.#leadership).filter((node) => this.#obstacleAt(node) === undefined)
+    const keepers = await this.#chooseKeepers(
+      job.view,
+      units.map(({ node }) => node),
+    )
     const { self } = this.#context.runtime
     keepers.sort((one, other) => Number(other === self) - Number(one === self))
     const snapshots: string[] = []
+    const replies: (JobReply & { readonly type: 'saved' })[] = []
     let bytes = 0
     let note: string | undefined
     let failure = units.map(({ node }) => this.#obstacleAt(node)).find(Boolean)
@@ -97,6 +102,7 @@ export class FileSaver {
       const reply = await askToSave(this.#context, node, request, options)
       if (reply?.type === 'saved' && reply.snapshot) {
         snapshots[place] = reply.snapshot
+        replies.push(reply)
         bytes += reply.bytes
         note ??= reply.note
       } else
@@ -112,7 +118,7 @@ export class FileSaver {
       checkpoint,
       unitsCount: units.length,
       bytes,
-      keepers,
+      keepers: keepersAsked(replies, keepers),
       snapshots,
       ...(note && { note }),
     }

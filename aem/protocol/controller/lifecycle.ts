@@ -1,7 +1,7 @@
 import { Backoff, LEDGER_UNAVAILABLE } from '../../../overlay/index.ts'
 import { checkpointGapMs } from '../actions/index.ts'
 import { FOLLOW_MS, PLACE_BACKOFF, QUEUED_EVENT_GAP_MS, RETRY_BACKOFF, shorten, submittedIdOf } from '../base/index.ts'
-import { KeeperRepair } from '../custody/index.ts'
+import { keeperChoiceOf, KeeperRepair } from '../custody/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import {
   EXIT_CODES,
@@ -75,8 +75,9 @@ export class JobLifecycle {
     this.#reports = reports
     this.#inputs = ports.inputs
     this.#dependencyWaiter = new DependencyWaiter(context, ports)
-    this.#checkpointer = new Checkpointer(context, leadership)
-    this.#fileSaver = new FileSaver(context, leadership, ports.nodes)
+    const chooseKeepers = keeperChoiceOf(context, ports, leadership)
+    this.#checkpointer = new Checkpointer(context, chooseKeepers)
+    this.#fileSaver = new FileSaver(context, chooseKeepers, ports.nodes)
     this.#keeperRepair = ports.keepers && new KeeperRepair(context, ports, ports.keepers)
     this.#monitor = new UnitMonitor({
       context,

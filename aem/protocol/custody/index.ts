@@ -1,4 +1,5 @@
 export { candidatesFor, standingOf, type StandingPorts } from './candidates.ts'
+export { keeperChoiceOf, type ChooseKeepers } from './checkpoint-copies.ts'
 export { inputCopiesCountOf } from './input-copies.ts'
 export { JobKeys } from './job-keys.ts'
 export { KeeperRepair } from './keeper-repair.ts'

@@ -6,7 +6,7 @@
  */
 import { backoffMs, type PeerId } from '../../../overlay/index.ts'
 import { parseElementId } from '../base/index.ts'
-import { hasJobPlugin } from '../jobspec/index.ts'
+import { hasJobPlugin, resumeOf } from '../jobspec/index.ts'
 import type { ControlledJob } from '../log/index.ts'
 import { isFinal, KEEPERS_COUNT_MAX, needsKeepers, type JobView } from '../model/index.ts'
 import { whereOf } from '../placement/index.ts'
@@ -80,11 +80,21 @@ export class KeeperRepair {
   /** Looks after a job until it ends. An array's elements share its inputs. */
   track(job: ControlledJob): void {
     const { view } = job
-    const hasArchives = view.description.checkpoint !== undefined && !view.array
-    if (this.#jobs.has(job) || (rootsOf(view).length === 0 && !hasArchives)) return
-    const checkpoints = hasArchives ? new CheckpointCopies(view, this.#ports.replicasOf(view.controller)) : undefined
+    const isSaved = !view.array && Boolean(view.description.checkpoint ?? resumeOf(view.description))
+    if (this.#jobs.has(job) || (rootsOf(view).length === 0 && !isSaved)) return
+    const checkpoints = isSaved ? this.#checkpointsOf(job) : undefined
     this.#jobs.set(job, { dueMs: 0, failedCount: 0, revision: view.update?.revision, checkpoints })
     if (!this.#isRunning) inBackground(this.#context, job.id, this.#run())
+  }
+
+  #checkpointsOf(job: ControlledJob): CheckpointCopies {
+    const copiesCount = (): number => Math.max(1, this.#ports.replicasOf(job.view.controller).length)
+    return new CheckpointCopies(job, {
+      context: this.#context,
+      ports: this.#ports,
+      keepers: this.#keepers,
+      plan: (holders, refused) => this.#plan(job.view, holders, refused, copiesCount()),
+    })
   }
 
   async #run(): Promise<void> {
@@ -133,10 +143,7 @@ export class KeeperRepair {
     let isSettled = true
     try {
       for (const root of rootsOf(job.view)) if (!(await this.#repair(job, root, tracked.failedCount))) isSettled = false
-      await tracked.checkpoints?.repair(job.view, this.#ports.replicasOf(job.view.controller), {
-        isUp: (node) => standingOf(node, this.#ports) === 'up',
-        copyCheckpoints: this.#keepers.copyCheckpoints,
-      })
+      if ((await tracked.checkpoints?.repair(tracked.failedCount)) === false) isSettled = false
     } catch (thrown) {
       unlessStopping(thrown)
       this.#context.onError(job.id, thrown)
@@ -176,7 +183,12 @@ export class KeeperRepair {
    * A keeper that has long been down does not count, but stays in the log: it may return, and a machine that is off every
    * night would otherwise get a new copy every day. One that may no longer read the job is treated as if it were leaving.
    */
-  async #plan(view: JobView, keepers: readonly PeerId[], refused: ReadonlySet<PeerId>): Promise<CustodyPlan> {
+  async #plan(
+    view: JobView,
+    keepers: readonly PeerId[],
+    refused: ReadonlySet<PeerId>,
+    copiesCount = inputCopiesCountOf(view, this.#ports),
+  ): Promise<CustodyPlan> {
     const ports = this.#ports
     const candidates = await this.#candidatesFor(view)
     const listed = new Set(ports.nodes.list?.().map(({ id }) => id))
@@ -186,7 +198,7 @@ export class KeeperRepair {
       return isKnown && !candidates.includes(node) ? 'leaving' : standing
     }
     return planCustody(
-      { copiesCount: inputCopiesCountOf(view, ports), isExpendable: false },
+      { copiesCount, isExpendable: false },
       keepers.filter((node) => !this.#keepers.isOverdue(node)),
       { standingOf: standingFor, candidates: candidates.filter((node) => !refused.has(node)) },
     )

@@ -40,7 +40,7 @@ export class ArchivedJobs {
     return keyedId ? this.find(keyedId) : undefined
   }
 
-  /** Returns an archived job or element. Its checkpoints are omitted, because they were deleted with its inputs. */
+  /** Returns an archived job or element. Its checkpoints are omitted, which tells their keepers to delete them. */
   async find(jobId: JobId): Promise<JobView> {
     const log = await this.#log(submittedIdOf(jobId))
     const element = parseElementId(jobId)?.element

@@ -11,7 +11,7 @@ import {
   stateOfArray,
   type ArrayProgress,
 } from './array-progress.ts'
-import { arrived, checkpointed, withoutPending } from './checkpoint-events.ts'
+import { arrived, checkpointed, withKeepers, withoutPending } from './checkpoint-events.ts'
 import { isCustodyEvent, isFinal, type JobEvent, type JobState, type RetryCause, type Silence } from './events.ts'
 import { releaseHeldUnits } from './held-units.ts'
 import { describeExit } from './exit-text.ts'
@@ -56,6 +56,7 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
       return { ...next, description: amend(submitted, event), update: { ...event, submitted } }
     }
     case 'kept':
+      if (event.checkpoint !== undefined) return withKeepers(next, event.checkpoint, event.keepers)
       return { ...next, keepers: event.keepers }
     case 'key-shared':
       return { ...next, wraps: event.wraps }

@@ -1,7 +1,6 @@
 import type { PeerId } from '../../../overlay/index.ts'
 import { CHECKPOINTED_CODE } from '../jobspec/index.ts'
-import { CHECKPOINTS_KEPT_MAX, type Checkpoints, type SavedState } from './checkpoints.ts'
-import { REPLICAS_COUNT_MAX } from './delegation.ts'
+import { CHECKPOINT_KEEPERS_MAX, CHECKPOINTS_KEPT_MAX, type Checkpoints, type SavedState } from './checkpoints.ts'
 import type { JobEvent } from './events.ts'
 import type { JobView, UnitView } from './job-view.ts'
 import { ownUnits } from './size.ts'
@@ -21,8 +20,16 @@ export function checkpointed(view: JobView, event: CheckpointEvent): JobView {
   }
   if (event.type === 'checkpoint-failed' || making === undefined) return { ...view, checkpoints: before }
   const { chosen: _chosen, ...settled } = before
-  const { checkpoint: number, atMs, unitsCount, bytes, keepers: kept } = event
-  const checkpoint = { number, atMs, attempt: view.attempt, unitsCount, bytes, keepers: kept }
+  const { checkpoint: number, atMs, unitsCount, bytes, keepers, sandboxes } = event
+  const checkpoint = {
+    number,
+    atMs,
+    attempt: view.attempt,
+    unitsCount,
+    bytes,
+    keepers,
+    ...(sandboxes && { sandboxes }),
+  }
   // If all units have exited with `CHECKPOINTED_CODE`, the job restarts even if that was not requested.
   const {
     reason,
@@ -48,7 +55,7 @@ export function hasSavedItself({ description }: JobView, { exit }: UnitView): bo
 
 /**
  * Returns the checkpoint that a unit resumes from. Undefined if there is none, or if the unit joined after it was
- * taken. `replicas` are the log's current ones, to which the checkpoint has been copied.
+ * taken. `replicas` are the log's current ones, which may have copies that no event names.
  */
 export function savedStateOf(
   { checkpoints }: JobView,
@@ -58,10 +65,16 @@ export function savedStateOf(
   const { kept = [], chosen } = checkpoints ?? {}
   const checkpoint = kept.find(({ number }) => number === chosen) ?? kept.at(-1)
   if (checkpoint === undefined || checkpoint.snapshots || index >= checkpoint.unitsCount) return undefined
-  // The checkpoint's first replicas come first if they still have the log, and are left out only for lack of room.
-  const remaining = checkpoint.keepers.filter((node) => replicas.includes(node))
-  const keepers = [...new Set([...remaining, ...replicas, ...checkpoint.keepers])].slice(0, REPLICAS_COUNT_MAX + 1)
-  return { checkpoint: checkpoint.number, keepers }
+  const keepers = [...new Set([...checkpoint.keepers, ...replicas])].slice(0, CHECKPOINT_KEEPERS_MAX)
+  const snapshot = checkpoint.sandboxes?.[index]
+  return { checkpoint: checkpoint.number, ...(snapshot ? { keepers: checkpoint.keepers, snapshot } : { keepers }) }
+}
+
+/** Applies a change of a retained checkpoint's keepers. */
+export function withKeepers(view: JobView, checkpoint: number, keepers: readonly PeerId[]): JobView {
+  if (!view.checkpoints) return view
+  const kept = view.checkpoints.kept.map((one) => (one.number === checkpoint ? { ...one, keepers } : one))
+  return { ...view, checkpoints: { ...view.checkpoints, kept } }
 }
 
 /** Clears the pending migration once the job has been placed. */

@@ -12,10 +12,12 @@ export interface Checkpoint {
   readonly unitsCount: number
   /** The total size of the sandboxes. */
   readonly bytes: number
-  /** The checkpoint replicas: the nodes that were asked to store it. A majority of them has it. */
+  /** The nodes that were asked to store it, of which a majority did, or that a repair has found or given it. */
   readonly keepers: readonly PeerId[]
-  /** For a resumable job: the hash of each unit's changed files, in place of an archive of its sandbox. */
+  /** For a resumable job: the hash of each unit's changed files, in place of its whole sandbox. */
   readonly snapshots?: readonly string[]
+  /** The snapshot of each unit's sandbox. Without them, the keepers find it by its number and place. */
+  readonly sandboxes?: readonly string[]
   /** For a resumable job: the run time that went into the snapshots, over all attempts. */
   readonly workMs?: number
 }
@@ -52,6 +54,7 @@ export const CHECKPOINTS_KEPT_MAX = 3
 /** The checkpoint that a unit resumes from, and the nodes that store it. */
 export interface SavedState {
   readonly checkpoint: number
+  readonly snapshot?: string
   readonly keepers: readonly PeerId[]
 }
 
@@ -79,9 +82,14 @@ export interface UnsavedAttempt {
 }
 
 export const checkpointNumber = shape.integer(1, 9_999_999)
-/** A list of checkpoint replicas: the origin and the members of its job log group. */
-export const replicas = shape.list(shape.peerId, REPLICAS_COUNT_MAX + 1)
-export const savedState: Shape<SavedState> = shape.record({ checkpoint: checkpointNumber, keepers: replicas })
+export const CHECKPOINT_KEEPERS_MAX = REPLICAS_COUNT_MAX + 1
+/** A list of a checkpoint's keepers. */
+export const replicas = shape.list(shape.peerId, CHECKPOINT_KEEPERS_MAX)
+export const savedState: Shape<SavedState> = shape.record({
+  checkpoint: checkpointNumber,
+  keepers: replicas,
+  snapshot: shape.optional(sha256),
+})
 export const snapshots = shape.list(sha256, NODES_MAX)
 export const earlierFiles: Shape<EarlierFiles> = shape.record({
   snapshots,

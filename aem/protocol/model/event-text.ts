@@ -123,6 +123,7 @@ export function leaseText({ leaseMs }: { readonly leaseMs: number }): string {
   return `the job may now run for up to ${Math.ceil(leaseMs / 60_000)} min without contact, before it is frozen or moved`
 }
 
-export function keptText({ keepers }: JobEvent & { readonly type: 'kept' }): string {
-  return `its inputs are stored on ${keepers.length === 1 ? 'one machine' : `${keepers.length} machines`}`
+export function keptText({ keepers, checkpoint }: JobEvent & { readonly type: 'kept' }): string {
+  const subject = checkpoint === undefined ? 'its inputs are' : `checkpoint ${checkpoint} is`
+  return `${subject} stored on ${keepers.length === 1 ? 'one machine' : `${keepers.length} machines`}`
 }

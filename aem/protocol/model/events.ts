@@ -71,8 +71,8 @@ export type JobEventPayload =
       readonly keepers?: readonly PeerId[]
       readonly wraps?: readonly KeyWrap[]
     }
-  /** These nodes now have the job's folder, input files and secrets. Clients get a `delayed` event instead. */
-  | { readonly type: 'kept'; readonly keepers: readonly PeerId[] }
+  /** These nodes now have the job's folder, input files and secrets, or else `checkpoint`. Clients get `delayed` instead. */
+  | { readonly type: 'kept'; readonly keepers: readonly PeerId[]; readonly checkpoint?: number }
   /** The job is waiting for nodes. This ends the current attempt, if any. `warning` says that its work is lost. */
   | { readonly type: 'queued'; readonly reason: string; readonly warning?: string }
   /** Nodes were chosen and are asked to confirm. `nodes` is ordered by unit index. */
@@ -143,6 +143,8 @@ export type JobEventPayload =
       readonly bytes: number
       readonly keepers: readonly PeerId[]
       readonly snapshots?: readonly string[]
+      /** The snapshot of each unit's whole sandbox, unless there are too many for an event. */
+      readonly sandboxes?: readonly string[]
       /** Counts the files that the copy lacks or has an older version of. */
       readonly note?: string
       readonly warning?: string
@@ -341,7 +343,7 @@ const jobEvent = shape.union({
     keepers: shape.optional(keeperList),
     wraps: shape.optional(keyWraps),
   }),
-  kept: shape.record({ ...base, keepers: keeperList }),
+  kept: shape.record({ ...base, keepers: keeperList, checkpoint: shape.optional(checkpointNumber) }),
   queued: shape.record({ ...base, reason, warning }),
   matched: shape.record({ ...base, attempt: attemptNumber, nodes: shape.list(shape.peerId, NODES_MAX) }),
   placed: shape.record({
@@ -378,6 +380,7 @@ const jobEvent = shape.union({
     bytes: shape.integer(),
     keepers: replicas,
     snapshots: shape.optional(snapshots),
+    sandboxes: shape.optional(snapshots),
     note: shape.optional(reason),
     warning,
   }),

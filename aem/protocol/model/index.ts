@@ -13,6 +13,7 @@ export {
 export { attemptsOf, type Attempt } from './attempts.ts'
 export { hasSavedItself, savedStateOf } from './checkpoint-events.ts'
 export {
+  CHECKPOINT_KEEPERS_MAX,
   checkpointNumber,
   ROUND_STEPS,
   type RoundStep,

@@ -309,7 +309,13 @@ const reply = shape.union({
   noted: shape.record({}),
   limit: shape.record({ timeMs: changedLimit }),
   saving: shape.record({}),
-  saved: shape.record({ bytes: shape.integer(), snapshot: shape.optional(sha256), note: shape.optional(reason) }),
+  saved: shape.record({
+    bytes: shape.integer(),
+    snapshot: shape.optional(sha256),
+    /** The keepers that were asked, which an earlier controller may have chosen. */
+    keepers: shape.optional(replicas),
+    note: shape.optional(reason),
+  }),
   /** `quota` is the size of a unit that got no quota grant, with GPUs in thousandths. */
   refused: shape.record({
     reason,

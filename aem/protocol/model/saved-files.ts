@@ -64,7 +64,7 @@ export function earlierFilesOf(
   replicas: readonly PeerId[],
 ): EarlierFiles | undefined {
   const { snapshots: all = [], keepers: first = [], workMs: savedMs = 0 } = view.checkpoints?.kept.at(-1) ?? {}
-  const keepers = [...new Set([...replicas, ...first])].slice(0, REPLICAS_COUNT_MAX + 1)
+  const keepers = [...new Set([...first, ...replicas])].slice(0, REPLICAS_COUNT_MAX + 1)
   const workMs = Math.min(Math.ceil(savedMs), AWAITED_MS_MAX)
   const snapshots = view.description.tasks ? all : all.slice(index, index + 1)
   // The units of a gang must all start from the same copy.

@@ -34,5 +34,5 @@ export type {
 export type { ControllerEntry, ControllerStore, JobArchive, JobStore, LedgerStore, UnitStore } from './stores.ts'
 export type { RangeJournal, RecoveredJournal } from './range-journal.ts'
 export type { GridClaims, MachineLedger, UnitClaim, WaitingClaim } from './machine-ledger.ts'
-export type { CopyOrder, CopyState, KeepersPort } from './keepers.ts'
+export type { CheckpointOrder, CopyOrder, CopyState, KeepersPort } from './keepers.ts'
 export type { KeptResults, Lot, ResultStore } from './results.ts'

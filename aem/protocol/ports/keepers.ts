@@ -1,6 +1,5 @@
 import type { PeerId, PlacementPolicy, Plain } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
-import type { JobView } from '../model/index.ts'
 
 /** Lets a controller move its jobs' data between nodes, without seeing it. */
 export interface KeepersPort {
@@ -10,8 +9,8 @@ export interface KeepersPort {
   isOverdue(node: PeerId): boolean
   /** Asks a node to check that it has all of the data, and to pass it on. Rejects if either node fails or refuses. */
   copy(order: CopyOrder): Promise<CopyState>
-  /** Gives this node and another replica of a job's log the job's checkpoint archives. */
-  readonly copyCheckpoints: (job: JobView, to: PeerId) => Promise<void>
+  /** Does the same for a checkpoint, or a copy of saved files. */
+  copyCheckpoint(order: CheckpointOrder): Promise<CopyState>
 }
 
 export interface CopyOrder {
@@ -22,6 +21,10 @@ export interface CopyOrder {
   readonly from: PeerId
   /** If absent, `from` only checks its own copy. */
   readonly to?: PeerId | undefined
+}
+
+export interface CheckpointOrder extends Pick<CopyOrder, 'jobId' | 'from' | 'to'> {
+  readonly checkpoint: number
 }
 
 /** `stored` means verified and synced. While the sender is `copying`, ask it again. If it is `lacking`, it is no keeper. */

@@ -113,20 +113,20 @@ export interface Saver {
   thaw(unitId: UnitId): Promise<void>
   /** Returns whether the daemon is copying files between this unit's sandbox and the job's others. */
   isCopyingFiles?(unitId: UnitId): boolean
-  /** Deletes an archive that `give` has not been called for. */
+  /** Deletes a capture that `give` has not been called for. */
   discard?(unitId: UnitId, checkpoint: number): Promise<void>
   /** Returns whether the process checkpoint tool has failed since the last call. */
   hasToolFailed?(unitId: UnitId): Promise<boolean>
   /**
-   * Archives a running or ended unit's sandbox and returns its size in bytes. A running unit is suspended meanwhile,
+   * Captures a running or ended unit's sandbox and returns its size in bytes. A running unit is suspended meanwhile,
    * and resumed even on failure.
    */
   pack(unitId: UnitId, checkpoint: number): Promise<number>
   /**
-   * Sends the archive to the checkpoint replicas, and resolves when a majority has it on disk. The local copy is
-   * deleted either way.
+   * Sends the capture to its keepers, and resolves to its snapshot when a majority has it on disk. The local copy is
+   * deleted either way, unless this node is a keeper.
    */
-  give(unitId: UnitId, saving: Saving): Promise<void>
+  give(unitId: UnitId, saving: Saving): Promise<string>
   /** Copies the files that a running or ended unit has written, and resolves when a majority of the replicas has them. */
   saveChanges(unitId: UnitId, saving: Saving): Promise<SavedChanges>
 }

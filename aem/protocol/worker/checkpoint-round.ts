@@ -28,6 +28,7 @@ export class CheckpointRound {
   #requestedCount = 0
   #doneCount = 0
   #bytes: number | undefined
+  #stored: { readonly snapshot: string; readonly keepers: RequestOf<'save'>['keepers'] } | undefined
   #failure: string | undefined
   #isFrozen = false
   #isWorking = true
@@ -69,7 +70,7 @@ export class CheckpointRound {
     this.#heardMs = this.#context.runtime.nowMs
     this.#requestedCount = Math.max(this.#requestedCount, count)
     this.#requested.wake()
-    return this.#doneCount < count ? { type: 'saving' } : { type: 'saved', bytes: this.#bytes ?? 0 }
+    return this.#doneCount < count ? { type: 'saving' } : { type: 'saved', bytes: this.#bytes ?? 0, ...this.#stored }
   }
 
   /** Fails the round, and lets the unit continue. */
@@ -120,9 +121,11 @@ export class CheckpointRound {
       case 'capture':
         this.#bytes = await saver.pack(unit.id, this.checkpoint)
         return
-      case 'store':
+      case 'store': {
         if (!this.#request.staysFrozen) await this.#thaw()
-        return saver.give(unit.id, this.#request)
+        const request = this.#request
+        this.#stored = { snapshot: await saver.give(unit.id, request), keepers: request.keepers }
+      }
     }
   }
 

@@ -87,10 +87,11 @@ export class UnitSaver {
       requireNotEvicted(unit)
       const bytes = await this.#pack(unit, checkpoint)
       requireNotEvicted(unit)
-      await this.#ports.saver.give(unit.id, { checkpoint, place, keepers: replicas })
-      return { type: 'saved', bytes }
+      const snapshot = await this.#ports.saver.give(unit.id, { checkpoint, place, keepers: replicas })
+      return { type: 'saved', bytes, snapshot, keepers: replicas }
     } catch (thrown) {
       if (isStopping(thrown)) throw thrown
+      await this.#ports.saver.discard?.(unit.id, checkpoint)
       return { type: 'refused', reason: shorten(reasonOf(thrown)) }
     }
   }
@@ -101,7 +102,7 @@ export class UnitSaver {
     const { snapshot, bytes } = saved
     if (unit.order.savesProgress && bytes > 0 && snapshot !== unit.lastChange?.snapshot)
       unit.lastChange = { snapshot, atMs }
-    return { type: 'saved', ...saved }
+    return { type: 'saved', ...saved, keepers: saving.keepers }
   }
 
   async #pack(unit: UnitRecord, checkpoint: number): Promise<number> {

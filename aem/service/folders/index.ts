@@ -3,7 +3,6 @@ export { packChunks, readChunkMessage } from './chunk-message.ts'
 export { FolderFetcher } from './fetcher.ts'
 export { READ_COUNT_MAX, SnapshotRelay, type WantedChunks } from './relay.ts'
 export type { InputChunks } from './input-chunks.ts'
-export { SourceChoice } from './source-choice.ts'
 export {
   decodeResponse,
   encodePieces,

@@ -6,7 +6,7 @@ import { CHUNK_BYTES, cutChunks, sha256Of, TimeSlice, UNCUT_BYTES_MAX } from '..
 import type { InputChunks } from './input-chunks.ts'
 
 /**
- * Output, results, backups and checkpoints travel as pieces, one in each of the blocks that folders use. A piece is
+ * Output, results and backups travel as pieces, one in each of the blocks that folders use. A piece is
  * data, or a reference to data that the receiver has: a chunk of the job's folder, or output that it has passed on. A
  * block's first part is a header in JSON, with a CRC-32 that the receiver checks in either case.
  */

@@ -6,7 +6,6 @@ import { LogNotifier } from '../http/index.ts'
 import type { JobLending } from '../lending/index.ts'
 import { matchesStatement, verifyLogged } from '../logged-submission.ts'
 import { DirectoryPublisher, noticeRelay } from '../peers/index.ts'
-import { Checkpoints } from '../staging/index.ts'
 import { UsageSync } from '../usage-sync.ts'
 import type { Basis } from './basis.ts'
 import { createKeepers, type Keepers } from './keepers.ts'
@@ -22,7 +21,6 @@ export interface Controller extends JobLogs, Notices {
 
 interface JobLogs extends Keepers {
   readonly logGroups: LogGroups
-  readonly checkpoints: Checkpoints
   readonly submissionOf: (jobId: JobId) => Promise<VerifiedSubmission>
 }
 
@@ -60,9 +58,8 @@ export function createController(earlier: Earlier, later: Later): Controller {
 }
 
 function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Later): JobLogs {
-  const { host, settings, agent, controllers, remoteJobs, check } = earlier
-  const { inputs, checkpointFiles, jobLogs, localJobs, archive } = earlier
-  const { self, log } = host
+  const { host, settings, agent } = earlier
+  const { inputs, jobLogs, localJobs, archive } = earlier
   const logGroups: LogGroups = new LogGroups({
     host,
     agent,
@@ -83,18 +80,7 @@ function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Lat
   const submissionOf = async (jobId: JobId): Promise<VerifiedSubmission> =>
     verifyLogged(submittedIdOf(jobId), await firstEventOf(jobId), host)
   const keepers = createKeepers({ ...earlier, logGroups, firstEventOf, submissionOf, lending: later.lending })
-  const checkpoints: Checkpoints = new Checkpoints({
-    self,
-    log,
-    controllers,
-    files: checkpointFiles,
-    view: (jobId) => agent.view(jobId) ?? logGroups.view(jobId),
-    replicasOf: (origin) => logGroups.replicasOf(origin),
-    remoteJobs,
-    check,
-    wallMs: () => host.runtime.wallMs,
-  })
-  return { ...keepers, logGroups, checkpoints, submissionOf }
+  return { ...keepers, logGroups, submissionOf }
 }
 
 function createNotices(

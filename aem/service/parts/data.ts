@@ -76,8 +76,8 @@ export function createData(earlier: Earlier): Data {
 
 function createSandboxes(earlier: Earlier, sealed: SealedJobs): Sandboxes {
   const { host, settings, agent, files, shutdown, controllers, remoteJobs, check } = earlier
-  const { logGroups, folders, checkpoints, launcher, steps } = earlier
-  const { self, dataDir } = host
+  const { logGroups, folders, launcher, steps } = earlier
+  const { dataDir } = host
   const submitterFiles = new SubmitterFiles({ host, files, controllers, check, remoteJobs, sealed })
   const savedFiles = new LazySavedFiles({
     root: join(dataDir, 'saved'),
@@ -87,22 +87,14 @@ function createSandboxes(earlier: Earlier, sealed: SealedJobs): Sandboxes {
     controllers,
     view: (jobId) => agent.view(jobId) ?? logGroups.view(jobId),
     membersOf: (origin) => logGroups.currentReplicasOf(origin),
-    lookUp: async (jobId) => ({
-      job: await remoteJobs.look(jobId),
-      controller: controllers.known(submittedIdOf(jobId)) ?? self,
-    }),
+    find: (jobId) => agent.find(jobId),
+    controls: (jobId) => agent.answersFor(submittedIdOf(jobId)),
+    remoteJobs,
+    check,
     bytesMax: settings.checkpointBytesMax,
     predatesDiskLimit: (jobId) => earlier.lending?.predatesDiskLimit(jobId) === true,
   })
   shutdown.background.defer(() => savedFiles.stop())
-  const sandboxCopies = new SandboxCopies({
-    self,
-    steps,
-    launcher,
-    controllers,
-    saveChanges: async (unitId, saving) => (await savedFiles.load()).save(unitId, saving),
-    canRelay: (node) => host.nodes.get(node)?.state === 'alive',
-    keep: (jobId, saved, write) => checkpoints.keep(jobId, saved, write),
-  })
+  const sandboxCopies = new SandboxCopies({ steps, launcher, savedFiles })
   return { submitterFiles, savedFiles, sandboxCopies }
 }

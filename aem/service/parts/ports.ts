@@ -70,7 +70,7 @@ export function controllerPortsOf(parts: Parts): ControllerPorts {
       policy: parts.lastingPolicy,
       isOverdue: (node) => logGroups.isOverdue(node),
       copy: (order) => parts.inputKeeper.order(order),
-      copyCheckpoints: (job, to) => parts.checkpoints.copyAgain(job, [to]),
+      copyCheckpoint: (order) => parts.savedFiles.order(order),
     },
     roundTripMsTo: (node) => host.links?.get(node).roundTripMs,
     reachedFrom: parts.reach.reachedFrom,

@@ -28,7 +28,7 @@ export async function recover(parts: Parts, ports: JobPorts): Promise<void> {
 
 /** Starts the work that goes on without requests. */
 export async function startUpkeep(parts: Parts): Promise<void> {
-  const { host, agent, shutdown, results, savedFiles, records, archive, gpus, checkpoints, launcher } = parts
+  const { host, agent, shutdown, results, savedFiles, records, archive, gpus, launcher } = parts
   void records.refresh()
   if ((await archive.ids('', 1)).length > 0) records.announceNode()
   void gpus?.refresh()
@@ -42,7 +42,6 @@ export async function startUpkeep(parts: Parts): Promise<void> {
     ),
     startTask(host, { name: 'job proxy lookup', intervalMs: 60_000 }, () => parts.isolation.resolveProxy()),
     startTask(host, { name: 'guest job checks', intervalMs: GUEST_CHECK_MS }, async () => parts.lending?.checkGuests()),
-    startTask(host, { name: 'checkpoint collection', intervalMs: 60_000 }, () => checkpoints.collectGarbage()),
     startTask(host, { name: 'result backup expiry', intervalMs: 60_000 }, () => results.sweep()),
     startTask(host, { name: 'saved file collection', intervalMs: 5 * 60_000 }, (fail) => savedFiles.sweep(fail)),
   ]

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { CheckpointFiles, InputFiles } from '../../data/store/index.ts'
+import { InputFiles } from '../../data/store/index.ts'
 import { forgetRestoredUnits, stopRestoredJobs, LocalJobStore, type ControllerStore } from '../../protocol/index.ts'
 import { DiskCipher } from '../../secrets/index.ts'
 import {
@@ -22,7 +22,6 @@ import type { Basis } from './basis.ts'
 export interface Stores {
   readonly cipher: DiskCipher
   readonly inputs: InputFiles
-  readonly checkpointFiles: CheckpointFiles
   readonly jobLogs: ReturnType<typeof openJobLogs>
   readonly localJobs: LocalJobStore
   readonly archive: DiskArchive
@@ -59,12 +58,6 @@ export async function openStores({ host, settings, shutdown }: Basis): Promise<S
   const cursorStore = await NoticeCursorStore.open(database, host.runtime)
   if (!localJobs.isClosed) await forgetOldJobs(localJobs, { wallMs: host.runtime.wallMs, log })
 
-  const checkpointFiles = new CheckpointFiles(
-    join(dataDir, 'inputs'),
-    settings.checkpointBytesMax,
-    () => host.lending?.disk.jobsBytes ?? Infinity,
-  )
-  await checkpointFiles.sweep()
   const [units, registry] = [openUnitStore(database), openControllerStore(database)]
-  return { cipher, inputs, checkpointFiles, jobLogs, localJobs, archive, units, registry, ledger, cursorStore }
+  return { cipher, inputs, jobLogs, localJobs, archive, units, registry, ledger, cursorStore }
 }

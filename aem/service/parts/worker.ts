@@ -86,7 +86,7 @@ export function createWorker(earlier: Earlier, data: () => Data): Worker {
 
 /** Returns what a back end calls to set up a unit and to answer it. */
 function unitServicesOf(
-  { host, agent, files, cipher, sealCipher, controllers, folders, inputReader, checkpoints }: Earlier,
+  { host, agent, files, cipher, sealCipher, controllers, folders, inputReader }: Earlier,
   data: () => Data,
 ): Omit<Parameters<CreateBackEnd>[0], 'onExit'> {
   return {
@@ -98,7 +98,8 @@ function unitServicesOf(
     modules: new ModuleCatalog(),
     fetchInput: inputReader.fetch,
     cipher,
-    fetchSaved: (order, path, signal) => checkpoints.fetch(order, path, signal),
+    restoreCheckpoint: async (unit, user, signal) =>
+      (await data().savedFiles.load()).checkpoints.restore(unit, user, signal),
     restoreFiles: async (unit, earlier, signal) => (await data().savedFiles.load()).restore(unit, earlier, signal),
     inheritResults: (order, directory, signal, waiter) => data().results.inherit(order, directory, signal, waiter),
     sandboxSource: (order, file) =>

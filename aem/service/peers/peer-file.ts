@@ -17,23 +17,16 @@ const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   'GROUP_UNREACHABLE',
 ])
 
-export interface PeerFile extends Omit<FileSource, 'request'> {
-  /** Whether the response's ETag is the file's SHA-256. */
-  readonly isTaggedByHash?: boolean
-}
-
 /** Returns a download source for a file that a peer serves with `fileAnswer`. `ask` sends the request. */
 export function peerFile(
-  { isTaggedByHash, ...what }: PeerFile,
+  what: Omit<FileSource, 'request'>,
   ask: (init: { readonly headers: Record<string, string>; readonly signal: AbortSignal }) => Promise<Response>,
   silenceMs = SILENCE_MS,
 ): FileSource {
-  let tag: string | undefined
   const request = async (headers: Readonly<Record<string, string>>, signal: AbortSignal): Promise<HttpResponse> => {
     const silence = new Silence(silenceMs)
     try {
       const response = await ask({ headers: { ...headers }, signal: AbortSignal.any([signal, silence.signal]) })
-      tag = response.headers.get('etag')?.slice(1, -1)
       const body = response.body ?? new Blob([]).stream()
       return {
         statusCode: response.status,
@@ -49,13 +42,7 @@ export function peerFile(
       silence.end()
     }
   }
-  return {
-    ...what,
-    request,
-    get sha256() {
-      return isTaggedByHash ? tag : what.sha256
-    },
-  }
+  return { ...what, request }
 }
 
 /** Aborts a request if the peer sends no data for too long. */
@@ -105,22 +92,12 @@ export interface WantedPart {
 
 /**
  * Serves a file, or its remainder if a range is requested and the file is unchanged (RFC 9110, sections 13.1.5 and 14).
- * `tag` is the ETag. By default, it is derived from the size and modification time.
+ * The ETag is derived from the size and modification time.
  */
-export async function fileAnswer(handle: FileHandle, part: WantedPart, tag?: string): Promise<Response> {
-  const { size, mtimeNs } = await handle.stat({ bigint: true })
-  const read = (start: number) => toWebStream(handle.createReadStream({ start }))
-  return rangeAnswer(Number(size), tag ?? `${size}-${mtimeNs}`, part, read)
-}
-
-/** Serves `size` bytes like `fileAnswer`. `read` streams them from an offset. */
-export function rangeAnswer(
-  size: number,
-  tag: string,
-  { range, 'if-range': before }: WantedPart,
-  read: (start: number) => ReadableStream<Uint8Array>,
-): Response {
-  const etag = `"${tag}"`
+export async function fileAnswer(handle: FileHandle, { range, 'if-range': before }: WantedPart): Promise<Response> {
+  const stats = await handle.stat({ bigint: true })
+  const size = Number(stats.size)
+  const etag = `"${size}-${stats.mtimeNs}"`
   const wanted = before === etag ? Number(/^bytes=(\d+)-$/.exec(range ?? '')?.[1] ?? 0) : 0
   const isPart = wanted > 0 && wanted < size
   const start = isPart ? wanted : 0
@@ -130,5 +107,5 @@ export function rangeAnswer(
     etag,
     ...(isPart && { 'content-range': `bytes ${start}-${size - 1}/${size}` }),
   }
-  return new Response(read(start), { status: isPart ? 206 : 200, headers })
+  return new Response(toWebStream(handle.createReadStream({ start })), { status: isPart ? 206 : 200, headers })
 }

@@ -13,15 +13,13 @@ import {
   type UnitId,
   type UnitOrder,
 } from '../../protocol/index.ts'
-import { encodeManifest } from '../../data/folders/index.ts'
 import type { FolderStore } from '../../data/store/index.ts'
 import { captureChanges, OpenFiles, type Capture, type Kill } from '../../execution/resume/index.ts'
+import { ChunkWriter } from './chunk-writer.ts'
 import { savedName } from './saved-stores.ts'
 
 /** How many of the files that cannot be saved are named on a unit's stderr. */
 const NAMED_COUNT_MAX = 20
-/** The snapshot that chunks are written for while its hash is not known yet. */
-const UNNAMED = savedName('0'.repeat(64))
 /** A file that changed this long before a kill may be half written. */
 const LAST_WRITES_MS = 5_000
 /** The same for a power cut, which also loses what Linux has not written to disk yet. */
@@ -47,7 +45,7 @@ export interface LocalUnit {
  */
 export async function takeSnapshot(store: FolderStore, unit: LocalUnit, bytesMax: number): Promise<SavedChanges> {
   const { order, directory } = unit
-  const write = (chunk: Uint8Array): Promise<void> => store.write(UNNAMED, [chunk])
+  const writer = new ChunkWriter(store)
   const kill = killOf(directory)
   const earlier = await readEarlier(store, directory)
   const { entries, atMs, unsettled, isStale, skipped } = await captureChanges(directory, {
@@ -56,12 +54,9 @@ export async function takeSnapshot(store: FolderStore, unit: LocalUnit, bytesMax
     kill,
     only: order.tasks && order.index > 0 ? await new SandboxReplica(directory).listUncollected() : undefined,
     bytesMax,
-    write,
+    write: (chunk, sha256) => writer.add(chunk, sha256),
   })
-  const { sha256: snapshot, chunks } = encodeManifest(entries, 'content-defined')
-  for (const chunk of chunks.values()) await write(chunk)
-  if (!(await isStored(store, snapshot)))
-    throw new RoostError('DISK_FULL', 'the disk has no room for a copy of the files')
+  const snapshot = await writer.finish(entries)
   recordLatest(store, unit, { snapshot, atMs, unsettled, isSandboxSound: kill !== undefined && unsettled.length === 0 })
   const note = noteOf(skipped.length, unsettled.length, isStale)
   const reverted = kill

@@ -1,16 +1,9 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, json, jsonBody, route } from '../../../lib/http/routes/index.ts'
 import { LOCAL_OR_PEER } from '../../../overlay/index.ts'
-import { encodeArchive } from '../staging/index.ts'
-import {
-  checkpointParameter,
-  jobParamsSchema,
-  partHeadersSchema,
-  savedSandboxSchema,
-  unitParamsSchema,
-} from '../http/index.ts'
-import { requireUnitId, type RouteHandlers } from './handlers.ts'
-import { bytes, unitIdParameter } from './openapi.ts'
+import { checkpointParameter, jobParamsSchema, locatedSchema, savedSandboxSchema } from '../http/index.ts'
+import { copyOrderSchema, copyStateSchema, savingJobSchema, unitParamsSchema } from '../http/index.ts'
+import type { RouteHandlers } from './handlers.ts'
 
 export const routes = {
   keepCheckpoint: route('POST /jobs/{id}/checkpoints', {
@@ -22,69 +15,61 @@ export const routes = {
     },
     responses: json(z.object({}), 'Stored on disk'),
   }),
-  keptCheckpoint: route('GET /jobs/{id}/checkpoints/{checkpoint}/{index}', {
-    summary: 'Download a checkpoint (only for nodes that run the job or store its log)',
+  savingJob: route('GET /jobs/{id}/checkpoints', {
+    summary: "Ask a job's controller which checkpoints to keep, and who may store and read them (peers only)",
     access: { callers: ['peer'] },
-    request: { headers: partHeadersSchema, params: unitParamsSchema.extend(checkpointParameter) },
-    responses: bytes('application/octet-stream', 'A tar archive of the sandbox'),
+    request: { params: jobParamsSchema },
+    responses: json(savingJobSchema, "Part of the job's public state"),
+  }),
+  copyCheckpoint: route('POST /jobs/{id}/checkpoints/{checkpoint}', {
+    summary: "Check a stored checkpoint, and pass it on (only for the job's controller)",
+    access: { callers: ['peer'] },
+    request: { params: jobParamsSchema.extend(checkpointParameter), body: jsonBody(copyOrderSchema) },
+    responses: json(copyStateSchema, 'Repeat the request while the state is `copying`'),
+  }),
+  keptCheckpoint: route('GET /jobs/{id}/checkpoints/{checkpoint}/{index}', {
+    summary: 'Find the snapshot of a checkpoint (only for nodes that run the job)',
+    access: { callers: ['peer'] },
+    request: { params: unitParamsSchema.extend(checkpointParameter) },
+    responses: json(locatedSchema, 'This node has all of it'),
   }),
   pastCheckpoint: route('POST /jobs/{id}/checkpoints/{checkpoint}/{index}', {
-    summary: 'Download a checkpoint to resume it in another job of the same owner',
+    summary: 'Find the snapshot of a checkpoint to resume it in another job of the same owner',
     access: { callers: LOCAL_OR_PEER, signed: 'job.submit' },
     audit: { when: 'refused', action: 'job.read' },
     description: 'Send the CBOR-encoded SignedStatement `job.submit` of the job that names this checkpoint.',
-    request: { headers: partHeadersSchema, params: unitParamsSchema.extend(checkpointParameter) },
-    responses: bytes('application/octet-stream', 'A tar archive of the sandbox'),
-  }),
-  unitCheckpoint: route('GET /units/{unitId}/checkpoints/{checkpoint}', {
-    summary: 'Download a new checkpoint from the node that runs the unit (only for its replicas)',
-    access: { callers: ['peer'] },
-    request: {
-      headers: partHeadersSchema,
-      params: z.object({ ...unitIdParameter, ...checkpointParameter }),
-      query: z.object({
-        relayed: z
-          .literal('true')
-          .optional()
-          .openapi({ description: 'Set when asking the previous replica of a chain.' }),
-      }),
-    },
-    responses: bytes('application/octet-stream', 'A tar archive of the sandbox'),
+    request: { params: unitParamsSchema.extend(checkpointParameter) },
+    responses: json(locatedSchema, 'This node has all of it, and lets the calling node read it'),
   }),
 }
 
-/** Returns the routes that move checkpoints between nodes. */
-export function checkpointRoutes({ checkpoints, sandboxCopies, savedFiles }: RouteHandlers) {
+/** Returns the routes that move checkpoints and saved files between nodes. */
+export function checkpointRoutes({ savedFiles }: RouteHandlers) {
   return createRouter()
     .openapi(routes.keepCheckpoint, async (context) => {
-      const saved = context.req.valid('json')
-      await (saved.isSnapshot ? await savedFiles.load() : checkpoints).take(
-        context.req.valid('param').id,
-        saved,
-        context.env.caller.peer,
-      )
+      const { keeper } = await savedFiles.load()
+      await keeper.take(context.req.valid('param').id, context.req.valid('json'), context.env.caller.peer)
       return context.json({}, 200)
+    })
+    .openapi(routes.savingJob, async (context) =>
+      context.json(await savedFiles.describe(context.req.valid('param').id), 200),
+    )
+    .openapi(routes.copyCheckpoint, async (context) => {
+      const { id: jobId, checkpoint } = context.req.valid('param')
+      const { keeper } = await savedFiles.load()
+      const order = { jobId, checkpoint, to: context.req.valid('json').to }
+      return context.json({ state: await keeper.copy(order, context.env.caller.peer) }, 200)
     })
     .openapi(routes.keptCheckpoint, async (context) => {
       const { id: jobId, checkpoint, index: place } = context.req.valid('param')
-      const part = context.req.valid('header')
-      const response = await checkpoints.kept({ jobId, checkpoint, place }, part, context.env.caller.peer)
-      return encodeArchive(response, context.req.header('accept')) as never
+      const { keeper } = await savedFiles.load()
+      return context.json({ snapshot: await keeper.locate({ jobId, checkpoint, place }, context.env.caller.peer) }, 200)
     })
     .openapi(routes.pastCheckpoint, async (context) => {
       const { id: jobId, checkpoint, index: place } = context.req.valid('param')
       const statement = new Uint8Array(await context.req.arrayBuffer())
-      const part = context.req.valid('header')
-      const response = await checkpoints.past({ jobId, checkpoint, place }, statement, part)
-      return encodeArchive(response, context.req.header('accept')) as never
-    })
-    .openapi(routes.unitCheckpoint, async (context) => {
-      const { unitId, checkpoint } = context.req.valid('param')
-      const part = context.req.valid('header')
-      const wanted = [requireUnitId(unitId), checkpoint, part, context.env.caller.peer] as const
-      const response = await (context.req.valid('query').relayed
-        ? checkpoints.relay(...wanted)
-        : sandboxCopies.answer(...wanted))
-      return encodeArchive(response, context.req.header('accept')) as never
+      const { keeper } = await savedFiles.load()
+      const snapshot = await keeper.locateFor(statement, { jobId, checkpoint, place }, context.env.caller.peer)
+      return context.json({ snapshot }, 200)
     })
 }

@@ -135,7 +135,7 @@ export function folderRoutes({ folders, savedFiles }: RouteHandlers) {
       const { req, env } = context
       const [{ id }, { saved, ...wanted }] = [req.valid('param'), req.valid('json')]
       const body = await (saved
-        ? (await savedFiles.load()).serve(id, saved, wanted, env.caller.peer)
+        ? (await savedFiles.load()).keeper.serve(id, saved, wanted, env.caller.peer)
         : folders.serve(id, wanted, env.caller))
       return context.body(body, 200, { 'content-type': 'application/cbor' }) as never
     })

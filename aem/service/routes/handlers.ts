@@ -21,7 +21,7 @@ import type {
 import type { FolderService } from '../folders/index.ts'
 import { pushed, STATEMENT_HEADER, VIEWER_HEADER } from '../http/index.ts'
 import type { InputKeeper, KeptJobs } from '../keepers/index.ts'
-import type { Checkpoints, InputReader, SandboxCopies, SubmitterFiles } from '../staging/index.ts'
+import type { InputReader, SubmitterFiles } from '../staging/index.ts'
 import type { BackEnd, GpuMonitor, JobTrials } from '../../execution/index.ts'
 import type { ChildApi } from '../children/index.ts'
 import type { NodeIsolation } from '../isolation/index.ts'
@@ -55,13 +55,11 @@ export interface RouteHandlers {
   readonly accounts: UsageAccounts
   readonly watch: TopSampler
   readonly submitterFiles: SubmitterFiles
-  readonly checkpoints: Checkpoints
   readonly notices: NoticeSender
   readonly reach: UnitReach
   readonly launcher: Pick<BackEnd, 'ownsPort'>
   readonly steps: StepService
   readonly savedFiles: LazySavedFiles
-  readonly sandboxCopies: SandboxCopies
 }
 
 type RouteContext = Context<RouteBindings>

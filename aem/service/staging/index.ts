@@ -1,5 +1,3 @@
-export { encodeArchive } from './archive-transfer.ts'
-export { Checkpoints } from './checkpoints.ts'
 export { InputReader } from './input-reader.ts'
 export { jobInputs } from './job-inputs.ts'
 export { PublishedOutputs } from './published-outputs.ts'

@@ -1,48 +1,20 @@
-import { constants, copyFile, open, rm, unlink } from 'node:fs/promises'
+import { unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { StateFile } from '../../../lib/common/disk/index.ts'
-import { shape, RoostError, type PeerId } from '../../../overlay/index.ts'
-import {
-  NOT_SAVED_NAME,
-  packSandbox,
-  SAVED_NAME,
-  withBaselineInside,
-  withSyncStateInside,
-  type BackEnd,
-  type StepService,
-} from '../../execution/index.ts'
-import { spansNodes, type JobId, type Saver, type Saving, type UnitId } from '../../protocol/index.ts'
-import type { SavedSandbox } from '../http/index.ts'
-import { fileAnswer, type ControllerClient, type WantedPart } from '../peers/index.ts'
-import { toMajority } from '../../data/store/index.ts'
+import { shape } from '../../../overlay/index.ts'
+import { NOT_SAVED_NAME, SAVED_NAME, type BackEnd, type StepService } from '../../execution/index.ts'
+import { spansNodes, type Saver, type Saving, type UnitId } from '../../protocol/index.ts'
+import type { LazySavedFiles } from '../resume/index.ts'
 
 export interface SandboxCopiesDependencies {
-  readonly self: PeerId
   readonly launcher: BackEnd
   readonly steps: Pick<StepService, 'findRanks' | 'isCopyingFiles'>
-  readonly controllers: Pick<ControllerClient, 'ask'>
-  readonly saveChanges: Saver['saveChanges']
-  /** Returns whether a node is up and can take part in a chain. */
-  canRelay(node: PeerId): boolean
-  /** Stores an archive on this node. `write` must create it at the given path. */
-  keep(jobId: JobId, saved: SavedSandbox, write: (path: string) => Promise<void>): Promise<void>
+  readonly savedFiles: Pick<LazySavedFiles, 'load'>
 }
 
-/** A smaller archive is sent to each replica directly, which saves round trips. */
-const CHAINED_BYTES_MIN = 256 * 1024
-
-/** A sandbox archive that the listed replicas may fetch. */
-interface Offer {
-  readonly path: string
-  readonly bytes: number
-  readonly sha256: string
-  keepers: readonly PeerId[]
-}
-
-/** Archives the sandboxes of local units, and serves the archives until the checkpoint replicas have fetched them. */
+/** Signals and freezes local units for their checkpoints, and has their sandboxes stored. */
 export class SandboxCopies implements Saver {
   readonly #dependencies: SandboxCopiesDependencies
-  readonly #offers = new Map<string, Offer>()
   /** The processes that got each unit's last checkpoint signal, by its directory. */
   readonly #signalled = new WeakMap<object, { haveSaved(): boolean }>()
 
@@ -50,7 +22,8 @@ export class SandboxCopies implements Saver {
     this.#dependencies = dependencies
   }
 
-  readonly saveChanges: Saver['saveChanges'] = (unitId, saving) => this.#dependencies.saveChanges(unitId, saving)
+  readonly saveChanges: Saver['saveChanges'] = async (unitId, saving) =>
+    (await this.#dependencies.savedFiles.load()).save(unitId, saving)
 
   async findUnreadyRank(unitId: UnitId, signal: string): Promise<string | undefined> {
     const { launcher, steps } = this.#dependencies
@@ -126,74 +99,23 @@ export class SandboxCopies implements Saver {
   }
 
   async pack(unitId: UnitId, checkpoint: number): Promise<number> {
-    const { launcher } = this.#dependencies
+    const { launcher, savedFiles } = this.#dependencies
+    const { checkpoints } = await savedFiles.load()
     const directory = launcher.directoryOf(unitId)
-    const path = directory.archive(checkpoint)
     const isHeld = directory.suspendedAtS !== undefined
     try {
       await this.freeze(unitId)
-      const order = launcher.orderOf(unitId)
-      const packFiles = (): ReturnType<typeof packSandbox> =>
-        packSandbox(directory.work, path, directory.readConfinement()?.user)
-      const pack = order && spansNodes(order) ? () => withSyncStateInside(directory, order.count, packFiles) : packFiles
-      const archive = await (order?.folder ? withBaselineInside(directory, pack) : pack())
-      this.#offers.set(keyOf(unitId, checkpoint), { path, ...archive, keepers: [] })
-      return archive.bytes
-    } catch (thrown) {
-      await rm(path, { force: true })
-      throw thrown
+      return await checkpoints.pack({ order: launcher.orderOf(unitId)!, directory }, checkpoint)
     } finally {
       if (!isHeld) await this.thaw(unitId)
     }
   }
 
   async discard(unitId: UnitId, checkpoint: number): Promise<void> {
-    const offer = this.#offers.get(keyOf(unitId, checkpoint))
-    if (!offer || offer.keepers.length > 0) return
-    this.#offers.delete(keyOf(unitId, checkpoint))
-    await rm(offer.path, { force: true })
+    await (await this.#dependencies.savedFiles.load()).checkpoints.discard(unitId, checkpoint)
   }
 
-  async give(unitId: UnitId, { checkpoint, place, keepers: replicas }: Saving): Promise<void> {
-    const key = keyOf(unitId, checkpoint)
-    const offer = this.#offers.get(key)!
-    offer.keepers = replicas
-    const { path, bytes, sha256 } = offer
-    const { self, canRelay } = this.#dependencies
-    const chain = bytes < CHAINED_BYTES_MIN ? [] : replicas.filter((node) => node !== self && canRelay(node))
-    const uploads = replicas.map((replica) => {
-      const at = chain.indexOf(replica)
-      const neighbours = at >= 0 && { relay: chain[at - 1], next: chain[at + 1] }
-      return this.#uploadTo(replica, path, { unitId, checkpoint, place, bytes, sha256, ...neighbours })
-    })
-    void Promise.allSettled(uploads).then(async () => {
-      this.#offers.delete(key)
-      await rm(path, { force: true })
-    })
-    await toMajority(uploads)
+  async give(unitId: UnitId, saving: Saving): Promise<string> {
+    return (await this.#dependencies.savedFiles.load()).checkpoints.give(unitId, saving)
   }
-
-  async #uploadTo(replica: PeerId, path: string, saved: SavedSandbox): Promise<void> {
-    const { launcher, self, controllers, keep } = this.#dependencies
-    const { jobId } = launcher.orderOf(saved.unitId)!
-    if (replica === self) return keep(jobId, saved, (file) => copyFile(path, file, constants.COPYFILE_FICLONE))
-    const headers = { 'content-type': 'application/json' }
-    const init = { method: 'POST', headers, body: JSON.stringify(saved) }
-    await (await controllers.ask(replica, `/jobs/${jobId}/checkpoints`, init)).body?.cancel()
-  }
-
-  /** Serves an archive to one of the replicas that were asked to store it. */
-  async answer(unitId: UnitId, checkpoint: number, part: WantedPart, peer: PeerId | undefined): Promise<Response> {
-    const offer = this.#offers.get(keyOf(unitId, checkpoint))
-    if (!offer?.keepers.includes(peer!))
-      throw new RoostError(
-        'RECORD_NOT_FOUND',
-        `checkpoint ${checkpoint} of unit ${unitId} is not available from this node`,
-      )
-    return fileAnswer(await open(offer.path), part, offer.sha256)
-  }
-}
-
-function keyOf(unitId: UnitId, checkpoint: number): string {
-  return `${unitId}/${checkpoint}`
 }

@@ -1,7 +1,6 @@
-import { copyFileSync, lstatSync, mkdirSync, readdirSync, statSync, symlinkSync } from 'node:fs'
+import { lstatSync, mkdirSync, readdirSync, statSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { packSandbox } from '../../../aem/execution/staging/sandbox-archive.ts'
 import { UnitDirectory } from '../../../aem/execution/unit-directory.ts'
 import { orderFor, startLauncher, temporaryDirectory } from './fixture.ts'
 import { writeTree } from './layout.ts'
@@ -21,11 +20,11 @@ test.runIf(process.getuid!() === 0)("changing a sandbox's owner does not affect 
 })
 
 test('the working directory is not created through a link out of the sandbox', async () => {
-  const [outside, saved, archive] = [temporaryDirectory(), temporaryDirectory(), join(temporaryDirectory(), 'saved')]
-  symlinkSync(outside, join(saved, 'way'))
-  const packed = await packSandbox(saved, archive, undefined)
-  const { launcher } = startLauncher({ fetchSaved: async (_order, path) => copyFileSync(archive, path) })
-  const order = orderFor('true', { workdir: 'way/nologin', saved: { ...packed, checkpoint: 1 } as never })
+  const outside = temporaryDirectory()
+  const { launcher } = startLauncher({
+    restoreCheckpoint: async ({ directory }) => symlinkSync(outside, join(directory.work, 'way')),
+  })
+  const order = orderFor('true', { workdir: 'way/nologin', saved: { checkpoint: 1, keepers: [] } })
   await expect(launcher.start(order)).rejects.toThrow('leads out of the sandbox')
   expect(readdirSync(outside)).toEqual([])
 })

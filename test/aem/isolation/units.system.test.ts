@@ -10,7 +10,6 @@ import { traceOf } from '../../../aem/execution/suspension.ts'
 import { findProcesses } from '../../../aem/execution/unit-processes.ts'
 import { Images } from '../../../aem/execution/images/index.ts'
 import { readProcessFile } from '../../../aem/execution/metering/index.ts'
-import { packSandbox } from '../../../aem/execution/staging/index.ts'
 import { systemCall } from '../../../aem/execution/system/index.ts'
 import { NodeIsolation } from '../../../aem/service/isolation/index.ts'
 import { until } from '../execution/processes.ts'
@@ -77,11 +76,9 @@ describe.each(isolators)("with $name, another member's unit", ({ isolator }) => 
     expect(readFileSync(`/proc/${group!.pid}/environ`, 'utf8').split('\0')).toContainEqual(
       expect.stringMatching(/^PATH=\//),
     )
-    for (const name of ['stty', 'tar'])
-      writeFileSync(join(work, name), '#!/bin/sh\necho wrong; exit 1', { mode: 0o755 })
+    for (const name of ['stty']) writeFileSync(join(work, name), '#!/bin/sh\necho wrong; exit 1', { mode: 0o755 })
     const terminal = { rows: 24, columns: 80, type: 'dumb' }
     expect(await execIn(started, order, 'echo right', terminal)).toMatchObject({ stdout: 'right\r\n' })
-    await expect(packSandbox(work, join(temporaryDirectory(), 'archive'), undefined)).resolves.toBeDefined()
   })
 
   test('is not entered just because its environment names the sandbox of a session', async () => {

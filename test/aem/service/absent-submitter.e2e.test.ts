@@ -53,9 +53,9 @@ test(
 
     await laptop.kill(laptopDaemon, 'SIGTERM')
     await server.up()
-    const hasArchive = (): boolean =>
-      globSync(`**/inputs/${saving}/checkpoints/-1-0-*`, { cwd: server.home }).length > 0
-    await until('the server has the checkpoint', hasArchive, REPLACED_MS)
+    const hasCheckpoint = (): boolean =>
+      globSync(`**/saved/${saving}/files/uses/*.c1-0`, { cwd: server.home }).length > 0
+    await until('the server has the checkpoint', hasCheckpoint, REPLACED_MS)
     await until('it has the inputs', async () => (await server.ask(`/aem/jobs/${dependent}`)).keepers.length === 3)
     for (const id of [saving, dependent])
       await until('the server has the key', async () => (await server.run('events', id)).stdout.includes('key-shared'))

@@ -170,6 +170,6 @@ test('tells a machine that has shut down from a network fault, and from a revoke
 test("doctor lists the daemon's background tasks, and keeps them from other members", async () => {
   const listed = (await m1.run('doctor', '--tasks')).stdout
   expect(listed).toMatch(/^store scrub .* waiting +0 +.* ago +-/m)
-  for (const name of ['volume repair', 'checkpoint collection', 'quarantine purge']) expect(listed).toContain(name)
+  for (const name of ['volume repair', 'saved file collection', 'quarantine purge']) expect(listed).toContain(name)
   expect(await m1.ask('/doctor/shared')).not.toHaveProperty('tasks')
 })

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { Machine, until } from '../../support/machine.ts'
@@ -54,3 +54,27 @@ test('a self-checkpointing job migrates across three nodes, by drain and on requ
   const shown = await home.json('show', id)
   expect(shown.attempts).toMatchObject([{ outcome: 'continued' }, { outcome: 'continued' }, { outcome: 'placed' }])
 })
+
+test('a checkpoint stays off the machines that its job excludes, and a keeper without the log serves it', async () => {
+  const [origin, ...others] = await gridOf(4, machines)
+  const home = origin!.machine
+  const submit = async (job: object): Promise<string> => {
+    writeFileSync(join(home.home, 'job.json'), JSON.stringify(job))
+    return (await home.json('submit', 'job.json')).id
+  }
+  await home.untilReplicated(await submit({ run: 'true', where: 'false' }))
+  const reports = await Promise.all(others.map(({ machine }) => machine.ask('/node/replicas', {})))
+  const at = reports.findIndex(({ replicas }) => !replicas.some(({ id }: { id: string }) => id.startsWith('jobs.')))
+  const run = 'test -e state && exec cat state; echo saved >state; exit 85'
+  const where = `Name == "n${at + 2}"`
+  const id = await submit({ run: `(${run}) || exit; exit 1`, checkpoint: true, where })
+  expect(await home.run('wait', id)).toMatchObject({ status: 1 })
+  const keeps = ({ dataDir }: Machine): boolean => existsSync(join(dataDir, 'plugins/aem/saved', id))
+  expect(others.map(({ machine }) => keeps(machine))).toEqual(others.map((_, index) => index === at))
+
+  await home.json('node', 'pause')
+  rmSync(join(home.dataDir, 'plugins/aem/saved', id), { recursive: true })
+  const next = await submit({ run, checkpoint: { from: `${id}/1` } })
+  expect(await home.run('wait', next)).toMatchObject({ status: 0 })
+  expect(await home.run('logs', next)).toMatchObject({ stdout: 'saved\n' })
+}, 300_000)

@@ -46,7 +46,7 @@ export async function withSyncStateInside<Result>(
   await rm(carried, { force: true })
   await using file = await open(carried, 'wx')
   try {
-    // tar runs as the unit's user.
+    // A checkpoint has only what the unit's user may read.
     await file.chmod(0o644)
     await file.writeFile(text)
     return await pack()

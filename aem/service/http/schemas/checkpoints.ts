@@ -1,26 +1,23 @@
 import { z } from '@hono/zod-openapi'
+import { JOB_STATES } from '../../../protocol/index.ts'
 import { peer } from './common.ts'
 
+const sha256 = z.string().regex(/^[0-9a-f]{64}$/)
 const checkpointNumber = z.coerce.number().int().min(1)
 
-/** Describes a unit's sandbox archive that a checkpoint replica should fetch. */
+/** Describes a unit's snapshot that a keeper should fetch. */
 export const savedSandboxSchema = z.object({
   unitId: z.string().max(64),
   checkpoint: z.int().min(1),
   place: z.int().min(0),
   bytes: z.int().min(0),
-  sha256: z.string().regex(/^[0-9a-f]{64}$/),
-  relay: peer.optional().openapi({ description: 'The replica to fetch the archive from, if it can provide it.' }),
-  next: peer.optional().openapi({ description: 'The replica that may fetch the archive from this one.' }),
-  isSnapshot: z
-    .boolean()
-    .optional()
-    .openapi({ description: 'Set for a snapshot of changed files instead of an archive.' }),
-  isLogged: z
-    .boolean()
-    .optional()
-    .openapi({ description: "Set if a replica of the job's log passes on an archive that the log names." }),
+  sha256,
+  isWhole: z.boolean().optional().openapi({ description: 'Set for a whole sandbox, instead of its changed files.' }),
 })
+
+export const locatedSchema = z.object({ snapshot: sha256 })
+export const copyOrderSchema = z.object({ to: peer.optional() })
+export const copyStateSchema = z.object({ state: z.enum(['stored', 'copying', 'lacking']) })
 
 export const checkpointParameter = {
   checkpoint: checkpointNumber.openapi({
@@ -29,12 +26,6 @@ export const checkpointParameter = {
     description: 'The checkpoint number.',
   }),
 }
-
-/** Headers of a range request (RFC 9110, section 14). */
-export const partHeadersSchema = z.object({
-  range: z.string().max(100).optional().openapi({ description: 'The remaining range, such as `bytes=500-`.' }),
-  'if-range': z.string().max(200).optional().openapi({ description: 'The `etag` of the partial download.' }),
-})
 
 export const checkpointsSchema = z
   .object({
@@ -57,6 +48,7 @@ export const checkpointsSchema = z
           bytes: z.number(),
           keepers: z.array(peer),
           snapshots: z.array(z.string()).readonly().optional(),
+          sandboxes: z.array(sha256).readonly().optional(),
           workMs: z.number().optional(),
         }),
       )
@@ -71,4 +63,21 @@ export const checkpointsSchema = z
   })
   .openapi('Checkpoints')
 
+/** What a node must know about a job to keep its snapshots. */
+export const savingJobSchema = z.object({
+  owner: z.string(),
+  controller: peer,
+  leader: peer.optional().openapi({ description: 'The node that controls the job now.' }),
+  state: z.enum(JOB_STATES),
+  endedAtMs: z.number().optional(),
+  lastNumber: z.int(),
+  isCheckpointed: z.boolean(),
+  checkpoints: checkpointsSchema.optional(),
+  workers: z.array(peer),
+  savers: z
+    .array(z.object({ unitId: z.string(), node: peer, place: z.int() }))
+    .openapi({ description: 'The units that may store a new snapshot.' }),
+})
+
+export type SavingJob = z.infer<typeof savingJobSchema>
 export type SavedSandbox = z.infer<typeof savedSandboxSchema>

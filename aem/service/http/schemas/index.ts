@@ -1,4 +1,13 @@
-export { checkpointParameter, partHeadersSchema, savedSandboxSchema, type SavedSandbox } from './checkpoints.ts'
+export {
+  checkpointParameter,
+  copyOrderSchema,
+  copyStateSchema,
+  locatedSchema,
+  savedSandboxSchema,
+  savingJobSchema,
+  type SavedSandbox,
+  type SavingJob,
+} from './checkpoints.ts'
 export { jobParamsSchema, readingHeadersSchema, unitParamsSchema } from './common.ts'
 export {} from './description.ts'
 export {

@@ -299,12 +299,12 @@ async function resumeOnNewReplicas(): Promise<number | undefined> {
   return grid.nodes.machines.get(worker!)!.started[1]?.doneMs
 }
 
-test('a checkpoint follows the log to its new replicas', async () => {
+test('a checkpoint gets new keepers when its first ones are lost', async () => {
   expect(await resumeOnNewReplicas()).toBeGreaterThan(0)
 })
 
 test('planted bug: it is lost if replicas are replaced without a copy', async () => {
-  vi.spyOn(CheckpointCopies.prototype, 'repair').mockResolvedValue()
+  vi.spyOn(CheckpointCopies.prototype, 'repair').mockResolvedValue(true)
   expect(await resumeOnNewReplicas()).toBeUndefined()
 })
 

@@ -1,13 +1,15 @@
 import { execSync } from 'node:child_process'
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { globSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { SnapshotRelay } from '../../../../aem/service/folders/index.ts'
 import { recordBaseline } from '../../../../aem/execution/results/index.ts'
-import { ROUNDS_MAX } from '../../../../aem/service/resume/copy-repair.ts'
+import { ROUNDS_MAX } from '../../../../aem/service/resume/copy-watch.ts'
+import { savingJobOf } from '../../../../aem/service/resume/known-jobs.ts'
 import { SavedFiles } from '../../../../aem/service/resume/saved-files.ts'
 import { UnitDirectory } from '../../../../aem/execution/index.ts'
 import { unitIdOf, type JobView, type UnitExit } from '../../../../aem/protocol/index.ts'
 import { afterCopy, earlierFilesOf } from '../../../../aem/protocol/model/saved-files.ts'
+import { checkpointed, savedStateOf, withKeepers } from '../../../../aem/protocol/model/checkpoint-events.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 import { failCalls } from '../../data/failing-disk.ts'
 import { orderFor, quiet, temporaryDirectory } from '../../execution/fixture.ts'
@@ -18,14 +20,16 @@ const HOUR_MS = 3_600_000
 const clock = vi.hoisted(() => ({ nowMs: 0, onPause: (): void => {} }))
 vi.mock('node:timers/promises', async (original) => ({
   ...(await original<object>()),
-  async setTimeout(delayMs: number) {
+  async setTimeout(delayMs: number, value?: unknown) {
+    // This one is a time limit.
+    if (value !== undefined) return new Promise(() => {})
     clock.nowMs += delayMs
     clock.onPause()
   },
 }))
 
 /** Connects three nodes. A job runs on `a`, and `b`, the other replica of its log, is asleep. */
-async function start() {
+async function start(description = {}) {
   Object.assign(clock, { nowMs: 0, onPause() {} })
   const now = vi.spyOn(performance, 'now').mockImplementation(() => clock.nowMs)
   // The unit has no processes, so its files would count as open for some seconds.
@@ -41,7 +45,9 @@ async function start() {
   const grid = { away: new Set(['b']), leaving: new Set<string>(), removed: new Set<string>(), members: ['a', 'b'] }
   /** The disk space that `a` lends, and whether the job started before that limit. */
   const offer = { diskBytes: Infinity, isLowered: false }
-  let job = { state: 'running', description: {}, startedAtMs: 0, attempt: 0 } as JobView
+  const disk = { jobsBytes: Infinity }
+  const sent = { bytes: 0, isControllerAway: false }
+  let job = { state: 'running', description, startedAtMs: 0, attempt: 0, lastNumber: 1 } as JobView
   const place = async (node: string) => {
     const attempt = job.attempt + 1
     const order = { ...template, attempt, unitId: unitIdOf(jobId, attempt, 0) }
@@ -57,7 +63,7 @@ async function start() {
       runtime: { nowMs: 0, wallMs: 0 },
       self,
       log: quiet,
-      lending: { limits: self === 'a' ? offer : {} },
+      lending: { limits: self === 'a' ? offer : {}, disk: self === 'a' ? {} : disk },
       nodes: {
         get: (id: string) => ({ state: grid.away.has(id) ? 'dead' : 'alive' }),
         watch: () => () => {},
@@ -65,13 +71,20 @@ async function start() {
       groups: { recovery: { isGivenUp: (id: string) => grid.leaving.has(id) } },
       trust: { isNodeRemoved: (id: string) => grid.removed.has(id) },
     }
-    const relay = new SnapshotRelay(host as never)
+    // These names are no peer ids, so no chain may list them.
+    const relay = new SnapshotRelay({ ...host, nodes: { get() {} } } as never)
     relays.set(self, relay)
     const ask = async (to: string, path: string, init?: RequestInit): Promise<Response> => {
       if (grid.away.has(to)) throw new RoostError('PEER_UNREACHABLE', `${to} is away`)
-      const [peer, body] = [nodes[to as 'a'], JSON.parse(init!.body as string)]
+      const [peer, body] = [nodes[to as 'a'].keeper, JSON.parse((init!.body as string) ?? '{}')]
+      const [, checkpoint, place] = /checkpoints\/(\d+)\/(\d+)$/.exec(path)?.map(Number) ?? []
+      if (checkpoint) return Response.json({ snapshot: await peer.locate({ jobId, checkpoint, place: place! }, self) })
       if (path.endsWith('/folder')) return new Response(await peer.serve(jobId, body.saved, body, self))
-      if (path === '/folders/read') return new Response(await relays.get(to)!.read(body))
+      if (path === '/folders/read') {
+        const data = await new Response(await relays.get(to)!.read(body)).bytes()
+        sent.bytes += data.length
+        return new Response(data)
+      }
       await peer.take(jobId, body, self)
       return Response.json({})
     }
@@ -87,17 +100,22 @@ async function start() {
         folders: { relay },
         view: () => (grid.members.includes(self) ? job : undefined),
         membersOf: () => grid.members,
-        lookUp: async () => ({ job, controller: grid.members[0]! }),
+        lookUp: async () => {
+          if (sent.isControllerAway) throw new RoostError('PEER_UNREACHABLE', 'the controller is away')
+          return { ...savingJobOf(job), leader: 'controller' }
+        },
+        check: undefined as never,
         bytesMax: 1e9,
         predatesDiskLimit: () => offer.isLowered,
       },
       stopping.signal,
     )
   }
-  const root = temporaryDirectory()
-  const nodes = { a: open('a', root), b: open('b'), c: open('c') }
+  const [root, rootOfB] = [temporaryDirectory(), temporaryDirectory()]
+  const nodes = { a: open('a', root), b: open('b', rootOfB), c: open('c') }
   return {
-    ...{ grid, nodes, first, jobId, root, offer },
+    ...{ grid, nodes, first, jobId, root, rootOfB, offer, disk, sent, open },
+    release: (keepers: string[]) => (job = withKeepers(job, 1, keepers)),
     change: (changes: Partial<JobView>) => Object.assign(job, changes),
     /** Logs a copy that holds five hours of work. */
     async save(keepers = ['a']) {
@@ -105,6 +123,21 @@ async function start() {
       const { snapshot, bytes } = await nodes.a.save(first.order.unitId, { checkpoint, place: 0, keepers })
       const copy = { checkpoint, unitsCount: 1, bytes, keepers, snapshots: [snapshot] }
       job = afterCopy(job, { type: 'checkpointed', number: 1, atMs: 5 * HOUR_MS, ...copy })
+    },
+    /** Logs a checkpoint, with its snapshot unless `isNamed` is false. */
+    async checkpoint(keepers: string[], { isNamed = true } = {}) {
+      const checkpoint = (job.checkpoints?.lastNumber ?? 0) + 1
+      job = checkpointed(job, { type: 'checkpointing', number: 1, atMs: 0, checkpoint, reason: '' })
+      const bytes = await nodes.a.checkpoints.pack(first, checkpoint)
+      const snapshot = await nodes.a.checkpoints.give(first.order.unitId, { checkpoint, place: 0, keepers })
+      const copy = { checkpoint, unitsCount: 1, bytes, keepers, ...(isNamed && { sandboxes: [snapshot] }) }
+      job = checkpointed(job, { type: 'checkpointed', number: 1, atMs: 0, ...copy })
+    },
+    async restoreOn(node: keyof typeof nodes) {
+      const next = await place(node)
+      const order = { ...next.order, saved: savedStateOf(job, 0, [])! }
+      await nodes[node].checkpoints.restore({ ...next, order }, undefined, stopping.signal)
+      return next
     },
     async resumeOn(node: keyof typeof nodes) {
       const next = await place(node)
@@ -118,15 +151,19 @@ test.each([
   ['a replica', ['a', 'b']],
   ['a former replica', ['b']],
 ])('%s passes its copy to one that was asleep, from which the job resumes', async (_, members) => {
-  const { grid, nodes, first, save, resumeOn } = await start()
+  const { grid, nodes, first, jobId, save, resumeOn, release } = await start()
   first.sh('echo good >state')
   await save()
-  expect(nodes.a.repair.status().pendingCount).toBe(1)
+  expect(nodes.a.keeper.watch.status().pendingCount).toBe(1)
   Object.assign(grid, { members, away: new Set() })
-  await nodes.a.repair.round()
-  expect(nodes.a.repair.status()).toEqual({ pendingCount: 0, losses: [] })
+  await expect(nodes.a.keeper.copy({ jobId, checkpoint: 1, to: 'c' }, 'c')).rejects.toMatchObject({ code: 'DENIED' })
+  expect(await nodes.b.keeper.copy({ jobId, checkpoint: 1 }, 'controller')).toBe('lacking')
+  expect(await nodes.a.keeper.copy({ jobId, checkpoint: 1, to: 'b' }, 'controller')).toBe('stored')
+  release(['a', 'b'])
+  await nodes.a.keeper.watch.round()
+  expect(nodes.a.keeper.watch.status()).toEqual({ pendingCount: 0, losses: [] })
   grid.away.add('a')
-  await nodes.b.collectGarbage()
+  await nodes.b.keeper.collectGarbage()
   expect((await resumeOn('c')).sh('cat state')).toBe('good\n')
 })
 
@@ -161,17 +198,17 @@ test('a leaving node names a copy that no other node takes, until the job has en
   const { grid, nodes, jobId, save, change } = await start()
   await save()
   grid.leaving.add('a')
-  for (let round = 0; round < ROUNDS_MAX; round++) await nodes.a.repair.round()
-  expect(nodes.a.repair.status()).toEqual({ pendingCount: 0, losses: [expect.stringContaining(jobId)] })
+  for (let round = 0; round < ROUNDS_MAX; round++) await nodes.a.keeper.watch.round()
+  expect(nodes.a.keeper.watch.status()).toEqual({ pendingCount: 0, losses: [expect.stringContaining(jobId)] })
   change({ state: 'cancelled' })
-  expect(nodes.a.repair.status()).toEqual({ pendingCount: 0, losses: [] })
+  expect(nodes.a.keeper.watch.status()).toEqual({ pendingCount: 0, losses: [] })
 })
 
 test('a replica takes a snapshot that is not logged only from the worker', async () => {
   const { nodes, jobId, first, save } = await start()
   await save()
   const offer = { unitId: first.order.unitId, checkpoint: 1, place: 0, bytes: 1, sha256: 'f'.repeat(64) }
-  await expect(nodes.b.take(jobId, offer, 'c')).rejects.toMatchObject({ code: 'DENIED' })
+  await expect(nodes.b.keeper.take(jobId, offer, 'c')).rejects.toMatchObject({ code: 'DENIED' })
 })
 
 test.each([
@@ -205,7 +242,7 @@ test.each<[UnitExit, 'a' | 'c', string, string]>([
     first.sh("echo next >full; echo more >>log; echo new >new; echo o >old; touch -d '1 minute ago' old")
     first.sh(`echo ${last} >t; mv t short`)
     await first.directory.writeExit(exit)
-    await nodes.a.collectGarbage()
+    await nodes.a.keeper.collectGarbage()
     change({ unsaved: { attempt: 1, units: [{ unitId: first.order.unitId, node: 'a' }], workMs: 0, isLost: false } })
     // A controller repeats the final copy after a failover.
     if (node === 'c') for (let count = 0; count < 2; count++) await save(['b'])
@@ -213,7 +250,7 @@ test.each<[UnitExit, 'a' | 'c', string, string]>([
     expect(readFileSync(first.directory.stream('stderr'), 'utf8').includes('short (')).toBe(expected.startsWith('good'))
     grid.members.push('a')
     change({ state: 'done' })
-    await nodes.a.collectGarbage()
+    await nodes.a.keeper.collectGarbage()
     expect(readdirSync(root)).toEqual([])
   },
 )
@@ -290,11 +327,85 @@ test('a replica refuses files that are larger than announced or than its room, a
   const { grid, nodes, first } = await start()
   grid.away.clear()
   first.sh('head -c 100000 /dev/urandom >state')
-  const take = nodes.b.take.bind(nodes.b)
+  const take = nodes.b.keeper.take.bind(nodes.b.keeper)
   const save = () => nodes.a.save(first.order.unitId, { checkpoint: 1, place: 0, keepers: ['b'] })
   for (const bytes of [1, 2e9]) {
-    vi.spyOn(nodes.b, 'take').mockImplementationOnce((id, saved, peer) => take(id, { ...saved, bytes }, peer))
+    vi.spyOn(nodes.b.keeper, 'take').mockImplementationOnce((id, saved, peer) => take(id, { ...saved, bytes }, peer))
     await expect(save()).rejects.toMatchObject({ code: bytes === 1 ? 'MESSAGE_TOO_LARGE' : 'DISK_FULL' })
   }
   await save()
+})
+
+/** Starts a job with checkpoints whose keepers lack its log. */
+async function startCheckpointed() {
+  const started = await start({ checkpoint: {} })
+  Object.assign(started.grid, { members: ['a'], away: new Set() })
+  started.first.sh('head -c 3000000 /dev/urandom >large; echo 1 >step')
+  return started
+}
+
+test.each([true, false])('a second checkpoint moves only what changed (named in the log: %s)', async (isNamed) => {
+  const { first, sent, checkpoint, restoreOn } = await startCheckpointed()
+  await checkpoint(['b'], { isNamed })
+  expect(sent.bytes).toBeGreaterThan(2_900_000)
+  sent.bytes = 0
+  first.sh('echo 2 >step')
+  await checkpoint(['b'], { isNamed })
+  expect(sent.bytes).toBeLessThan(10_000)
+  expect((await restoreOn('c')).sh('cksum *')).toBe(first.sh('cksum *'))
+})
+
+test('a keeper refuses a checkpoint beyond the lent disk space, and counts unchanged files once', async () => {
+  const { first, disk, checkpoint, restoreOn } = await startCheckpointed()
+  disk.jobsBytes = 4_000_000
+  await checkpoint(['b'])
+  await checkpoint(['b'])
+  first.sh('head -c 2000000 /dev/urandom >more')
+  await expect(checkpoint(['b'])).rejects.toMatchObject({ code: 'DISK_FULL' })
+  first.sh('rm more; echo 4 >step')
+  await checkpoint(['b'])
+  expect((await restoreOn('c')).sh('ls; cat step')).toBe('large\nstep\n4\n')
+})
+
+test('a damaged chunk of a checkpoint is fetched from another keeper', async () => {
+  const { first, rootOfB, checkpoint, restoreOn } = await startCheckpointed()
+  await checkpoint(['b', 'c'])
+  const chunk = globSync(`${rootOfB}/*/files/chunks/?/*`).find((path) => statSync(path).size > 100_000)!
+  writeFileSync(chunk, readFileSync(chunk).reverse())
+  expect((await restoreOn('b')).sh('cksum *')).toBe(first.sh('cksum *'))
+})
+
+test.each([
+  ['running', 0, 3],
+  ['failed', 0, 3],
+  ['failed', -8 * 24 * HOUR_MS, 0],
+  ['done', 0, 0],
+] as const)(
+  'of a job that is %s since %i, a keeper retains %i checkpoints once it knows',
+  async (state, endedAtMs, count) => {
+    const { rootOfB, sent, open, change, checkpoint } = await startCheckpointed()
+    for (let number = 1; number <= 4; number++) await checkpoint(['b'])
+    change({ state, ...(state !== 'running' && { endedAtMs }) })
+    const pinsCount = (): number => globSync(`${rootOfB}/*/files/uses/*.c*`).length
+    const { keeper } = open('b', rootOfB)
+    sent.isControllerAway = true
+    await keeper.watch.round()
+    await keeper.collectGarbage()
+    expect(pinsCount()).toBe(4)
+    sent.isControllerAway = false
+    clock.nowMs += HOUR_MS
+    await keeper.watch.round()
+    expect(pinsCount()).toBe(count)
+  },
+)
+
+test('a leaving keeper waits until the log has released it', async () => {
+  const { grid, nodes, checkpoint, release } = await startCheckpointed()
+  await checkpoint(['b', 'c'])
+  grid.leaving.add('b')
+  await nodes.b.keeper.watch.round()
+  expect(nodes.b.keeper.watch.status().pendingCount).toBe(1)
+  release(['c'])
+  await nodes.b.keeper.watch.round()
+  expect(nodes.b.keeper.watch.status()).toEqual({ pendingCount: 0, losses: [] })
 })
