@@ -266,11 +266,28 @@ export class FolderStore {
   /** Lists the jobs that keep a snapshot here, with the Unix time in milliseconds at which each last asked for that. */
   async pins(): Promise<Map<JobId, number>> {
     const pins = new Map<JobId, number>()
+    for (const { jobId, marker } of await this.#listPins()) {
+      const status = statSync(`${marker}.${jobId}`, { throwIfNoEntry: false })
+      if (status) pins.set(jobId, status.mtimeMs)
+    }
+    return pins
+  }
+
+  /** Makes the next garbage collection remove a job's snapshot, unless another job keeps it or it is used before then. */
+  async discard(discarded: JobId): Promise<void> {
+    for (const { jobId, marker } of await this.#listPins()) {
+      if (jobId !== discarded) continue
+      rmSync(`${marker}.${jobId}`, { force: true })
+      if (statSync(marker, { throwIfNoEntry: false })) utimesSync(marker, 0, 0)
+    }
+  }
+
+  async #listPins(): Promise<{ readonly jobId: JobId; readonly marker: string }[]> {
+    const pins = []
     for (const owner of (await readdir(this.root).catch(unlessMissing)) ?? [])
       for (const file of (await readdir(join(this.root, owner, 'uses')).catch(unlessMissing)) ?? []) {
-        const [, jobId] = file.split('.')
-        const status = jobId && statSync(join(this.root, owner, 'uses', file), { throwIfNoEntry: false })
-        if (status) pins.set(jobId, status.mtimeMs)
+        const [sha256 = '', jobId] = file.split('.')
+        if (jobId !== undefined) pins.push({ jobId, marker: join(this.root, owner, 'uses', sha256) })
       }
     return pins
   }

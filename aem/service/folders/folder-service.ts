@@ -311,6 +311,12 @@ export class FolderService implements FolderAccess {
     return { ...message, permit: verifyPermit(decodeStatement(statement), updateIn(request), this.#dependencies) }
   }
 
+  /** Removes a job's folder with the next garbage collection, instead of keeping it for later jobs. */
+  async discard(jobId: JobId): Promise<void> {
+    await this.store.discard(jobId)
+    this.#usedAtMs = performance.now()
+  }
+
   /** Removes the folders that no job needs. */
   async clear(): Promise<void> {
     await this.store.collectGarbage(0)

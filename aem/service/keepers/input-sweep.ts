@@ -22,6 +22,7 @@ interface Dependencies {
   readonly inputs: InputFiles
   /** Lists the jobs that have pinned a folder here, with the Unix time of each pin. */
   readonly pins: () => Promise<ReadonlyMap<JobId, number>>
+  readonly discardFolder: (jobId: JobId) => Promise<void>
   /** Returns a job that this node controls. */
   readonly controlled: (jobId: JobId) => KnownJob | undefined
   /** Returns a job from a replica of its log on this node. */
@@ -44,8 +45,11 @@ interface Held {
   ask?: { readonly atMs: number; readonly waitMs: number }
 }
 
-/** A copy is `needed`, or its job has `ended`, or it is `surplus`: nobody will read any of it here. */
-type Verdict = 'needed' | 'ended' | 'surplus'
+/**
+ * A copy is `needed`, or its job has `ended`, or it is `surplus`: no rerun will read its files here. If the log has
+ * `released` this node, it may no longer be allowed to read the job, so not even the folder stays for later jobs.
+ */
+type Verdict = 'needed' | 'ended' | 'surplus' | 'released'
 
 /**
  * Knows the unfinished jobs whose inputs this node stores, and lets go of them. Secrets go when a job ends. On a replica of
@@ -105,13 +109,14 @@ export class InputSweep {
   }
 
   async #visit(jobId: JobId, held: Held): Promise<void> {
-    const { inputs } = this.#dependencies
+    const { inputs, discardFolder } = this.#dependencies
     const verdict = await this.#judge(jobId, held)
     if (verdict === 'needed') return
     await this.#mutex.run(jobId, async () => {
       // Another copy may have arrived since the controller answered.
       if (this.#held.get(jobId) !== held) return
-      if (verdict === 'surplus') await inputs.removeFiles(jobId)
+      if (verdict === 'released') await discardFolder(jobId)
+      if (verdict !== 'ended') await inputs.removeFiles(jobId)
       else if (held.mayHaveSecrets) await inputs.removeSecrets(jobId)
       if (this.#held.get(jobId) === held) this.#held.delete(jobId)
     })
@@ -145,9 +150,9 @@ export class InputSweep {
 
   #verdictOn({ state, controller: origin, keepers }: JobFacts, { notedMs }: Held): Verdict {
     const { self, replicates, clock } = this.#dependencies
-    if (isFinal(state)) return origin === self || replicates(origin) ? 'ended' : 'surplus'
     const isNamed = origin === self || (keepers?.includes(self) ?? true)
-    return isNamed || clock.nowMs - notedMs < UNNAMED_MS ? 'needed' : 'surplus'
+    if (isFinal(state)) return origin === self || replicates(origin) ? 'ended' : 'surplus'
+    return isNamed || clock.nowMs - notedMs < UNNAMED_MS ? 'needed' : 'released'
   }
 
   /** Backs off for each job. */

@@ -45,6 +45,7 @@ export function createKeepers(earlier: Earlier): Keepers {
     self,
     inputs,
     pins: () => folders.store.pins(),
+    discardFolder: (jobId) => folders.discard(jobId),
     controlled: (jobId) => agent.view(jobId),
     logged: (jobId) => logGroups.view(jobId),
     replicates: (origin) => logGroups.currentReplicasOf(origin).includes(self),

@@ -70,6 +70,19 @@ test('evicts the least recently used snapshots, but none that is new or that an 
   expect(globSync(`${root}/*/uses/*`)).toEqual([])
 })
 
+test("removes a discarded job's snapshot at once, unless another job keeps it", async () => {
+  const store = openStore({ isUnfinished: () => true })
+  const name = await upload(store, folderWith({ file: 'private' }))
+  for (const jobId of ['first', 'second']) store.touch(name, jobId)
+  const isStoredWithout = async (jobId: string): Promise<boolean> => {
+    await store.discard(jobId)
+    await store.collectGarbage()
+    return store.has(name, sha256Of('private'))
+  }
+  expect([await isStoredWithout('first'), [...(await store.pins()).keys()]]).toEqual([true, ['second']])
+  expect(await isStoredWithout('second')).toBe(false)
+})
+
 test('asks again for a chunk that a killed daemon left incomplete', async () => {
   const [root, folder] = [folderWith({}), folderWith({ a: 'one', b: 'other' })]
   const name = await upload(openStore({}, root), folder)

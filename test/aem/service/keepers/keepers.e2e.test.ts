@@ -37,3 +37,22 @@ test('a job starts after its submit node has gone, from inputs that no replica o
     () => globSync(`plugins/aem/inputs/${id}/*`, { cwd: server.dataDir }).length === 0,
   )
 }, 300_000)
+
+test('a machine cannot leave with the only copy of a folder, until an update lets others keep it', async () => {
+  const machines: Machine[] = []
+  onTestFinished(async () => void (await Promise.all(machines.map((machine) => machine.end()))))
+  const { machine } = (await gridOf(2, machines))[1]!
+  const cwd = join(machine.home, 'project')
+  mkdirSync(cwd)
+  writeFileSync(
+    join(cwd, 'job.json'),
+    JSON.stringify({ run: 'true', where: 'false', hold: true, stage: { here: true } }),
+  )
+  const submitted = await machine.runWith({ cwd }, '--json', 'submit', 'job.json')
+  expect(submitted.status, submitted.stderr).toBe(0)
+  const { id } = JSON.parse(submitted.stdout)
+  expect((await machine.run('leave')).stderr).toContain(`no other machine that is up has or takes the inputs of ${id}`)
+  await machine.json('job', 'update', id, '--where', 'true')
+  await until('the other machine has it', async () => (await machine.ask(`/aem/jobs/${id}`)).keepers.length === 2)
+  expect((await machine.run('leave')).stderr).not.toContain('the inputs of')
+}, 300_000)

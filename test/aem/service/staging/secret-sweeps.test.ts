@@ -39,7 +39,9 @@ async function replica(known: Knowledge) {
   await write(new InputFiles(root, cipher))
   const [inputs, clock] = [new InputFiles(root, cipher), { nowMs: 0, wallMs: Date.now() }]
   const jobIn = (state: JobState | undefined) => state && { state, inputs: INPUTS, controller: 'origin' }
+  const discarded: string[] = []
   const sweep = new InputSweep({
+    discardFolder: async (jobId) => void discarded.push(jobId),
     self: 'self',
     pins: async () => new Map(),
     replicates: () => (known.controlled ?? known.logged) !== undefined,
@@ -60,7 +62,12 @@ async function replica(known: Knowledge) {
     await sweep.run(fail)
     return INPUTS.filter(({ sha256 }) => existsSync(join(root, JOB, sha256))).map(({ name }) => name)
   }
-  return { namesAfter, sweep, writeAgain: () => sweep.whileStoring({ id: JOB, inputs: INPUTS }, () => write(inputs)) }
+  return {
+    namesAfter,
+    discarded,
+    sweep,
+    writeAgain: () => sweep.whileStoring({ id: JOB, inputs: INPUTS }, () => write(inputs)),
+  }
 }
 
 test.each<[string, Knowledge, number]>([
@@ -83,10 +90,11 @@ test.each<[string, Knowledge, number]>([
   ['has other keepers now', { answer: 'queued', keepers: ['other'] }, HOUR_MS],
   ['is found nowhere for a day', { answer: 'JOB_NOT_FOUND' }, 25 * HOUR_MS],
 ])('a node without the log deletes all inputs of a job that %s', async (_, known, delayMs) => {
-  const { namesAfter, sweep } = await replica(known)
+  const { namesAfter, sweep, discarded } = await replica(known)
   await namesAfter(0)
   expect(sweep.isNeeded(JOB)).toBe(true)
   expect([await namesAfter(delayMs), sweep.isNeeded(JOB)]).toEqual([[], false])
+  expect(discarded).toEqual(known.keepers ? [JOB] : [])
 })
 
 test.each<[string, Knowledge, number]>([
