@@ -1,7 +1,8 @@
 /**
- * The rules by which a job's results merge into a tree, whether that is the user's folder or the sandbox of a later job. It
- * is a three-way merge, as in Git: `base` is what the job started with, `theirs` what it left, and `ours` what the tree has.
- * Each is a name for a content, and undefined means that the path is absent. The rules see neither times nor the disk.
+ * The rules by which a job's results merge into a tree, whether that is the user's folder, the sandbox of a later job, or
+ * that of another node after `srun`. It is a three-way merge, as in Git: `base` is what the job started with, `theirs` what it
+ * left, and `ours` what the tree has. Each is a name for a content, and undefined means that the path is absent. The rules see
+ * neither times nor the disk.
  */
 
 /** Where the contents of `ours` came from, relative to the results that are being merged. */
@@ -54,4 +55,16 @@ export function decideAsOne(parts: readonly PathState[]): Exclude<Action, 'set-a
   const isChangedHere = ({ base, ours, origin }: PathState): boolean =>
     ours !== undefined && ours !== base && origin !== 'superseded' && origin !== 'unseen'
   return differing.some(isChangedHere) ? 'conflict' : 'take'
+}
+
+/** One side's file: its contents, its base, and the contents of as many of its first bytes as that has. */
+export interface Growth {
+  readonly base: string
+  readonly start: string | undefined
+  readonly whole: string
+}
+
+/** Returns whether two writers have each added to a file. Both additions count even if they are equal, so ask before `decide`. */
+export function areBothAppended(...sides: readonly [Growth, Growth]): boolean {
+  return sides.every(({ base, start, whole }) => start === base && whole !== base)
 }

@@ -26,7 +26,7 @@ export { FilePrefix } from './file-prefix.ts'
 export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'
 export { Journal, uploadOf } from './journal.ts'
 export { directoryIdentityOf, hasLostData, identityOf, type JournalRecord, type Upload } from './journal-file.ts'
-export { digestOf, isTornCopy, type LocalFile } from './local-file.ts'
+export { digestOf, hashStart, isTornCopy, linkDigest, type LocalFile } from './local-file.ts'
 export {
   cachesIn,
   elementOf,

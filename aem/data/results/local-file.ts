@@ -25,35 +25,39 @@ export async function inspectFile(path: string, name: string, stats: fs.Stats, b
     const digest = target === undefined ? '' : linkDigest(target)
     return { name, stats, digest, isBase: target !== undefined && target === base?.target }
   }
-  const chunking = base?.content !== undefined && base.bytes === stats.size ? chunkingOf(base.content) : undefined
-  const [hash, slice, chunks] = [createHash('sha256'), new TimeSlice(), [] as Chunk[]]
-  let isDatabase: boolean | undefined
   const fd = fs.openSync(path, 'r')
   try {
-    const read = (into: Buffer, position: number): number => fs.readSync(fd, into, { position })
-    for (const data of cutChunks(stats.size, chunking ?? 'fixed', read)) {
-      isDatabase ??= data.subarray(0, DATABASE_HEADER.length).equals(DATABASE_HEADER)
-      hash.update(data)
-      if (chunking) chunks.push({ sha256: sha256Of(data), bytes: data.length })
-      if (slice.isOver) await slice.next()
-    }
+    const { digest, hasBase, isDatabase } = await hashStart(fd, stats.size, base)
+    return { name, stats, digest, isBase: hasBase || looksLikeBase(stats, base), isDatabase }
   } finally {
     fs.closeSync(fd)
   }
+}
+
+/** Hashes the first `bytes` of an open file, or all of a shorter one, and compares them with the contents of `base`. */
+export async function hashStart(
+  fd: number,
+  bytes: number,
+  base?: { readonly bytes: number; readonly content?: string | undefined },
+): Promise<{ readonly digest: string; readonly hasBase: boolean; readonly isDatabase: boolean }> {
+  const chunking = base?.content !== undefined && base.bytes === bytes ? chunkingOf(base.content) : undefined
+  const [hash, slice, chunks] = [createHash('sha256'), new TimeSlice(), [] as Chunk[]]
+  const read = (into: Buffer, position: number): number => fs.readSync(fd, into, { position })
+  let isDatabase: boolean | undefined
+  for (const data of cutChunks(bytes, chunking ?? 'fixed', read)) {
+    isDatabase ??= data.subarray(0, DATABASE_HEADER.length).equals(DATABASE_HEADER)
+    hash.update(data)
+    if (chunking) chunks.push({ sha256: sha256Of(data), bytes: data.length })
+    if (slice.isOver) await slice.next()
+  }
   const digest = hash.digest('hex')
   const content = chunking ? contentIdOf(contentOf(chunks, chunking)) : digest
-  return {
-    name,
-    stats,
-    digest,
-    isBase: base !== undefined && isBase(base, content, stats),
-    isDatabase: isDatabase ?? false,
-  }
+  return { digest, hasBase: content === base?.content, isDatabase: isDatabase ?? false }
 }
 
 /** A base without contents has only its size and time to go by. */
-function isBase(base: Base, content: string, { size, mtimeMs }: fs.Stats): boolean {
-  if (base.content !== undefined || base.target !== undefined) return content === base.content
+function looksLikeBase({ size, mtimeMs }: fs.Stats, base: Base | undefined): boolean {
+  if (!base || base.content !== undefined || base.target !== undefined) return false
   return size === base.bytes && Math.abs(mtimeMs - base.mtimeMs) < MTIME_TOLERANCE_MS
 }
 

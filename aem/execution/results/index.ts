@@ -1,6 +1,7 @@
 export {
   discardBaseline,
   hasBaseline,
+  loadBaseline,
   loadInherited,
   recordBaseline,
   recordInherited,

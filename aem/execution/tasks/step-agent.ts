@@ -78,7 +78,7 @@ export class StepAgent {
 
   async start(): Promise<void> {
     const { order, directory, ended } = this.#dependencies
-    if (savedNumberOf(order) !== undefined) restoreSyncState(directory, order.count)
+    if (savedNumberOf(order) !== undefined) await restoreSyncState(directory, order.count)
     if (order.count > 1) await this.#sandbox.recordInitial()
     if (ended.aborted) return
     setMaxListeners(0, ended)

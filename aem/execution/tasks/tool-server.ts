@@ -10,7 +10,7 @@ import { gpuCountOf } from './slurm-variables.ts'
 import type { Spool } from './spool.ts'
 import { readStep, StepScripts, type NodeResources, type Step } from './srun/index.ts'
 import type { StepQueue } from './step-queue.ts'
-import { agreementsPathOf, SandboxSync } from './sync/index.ts'
+import { SandboxSync } from './sync/index.ts'
 import { CALL_BYTES_MAX, parseEnvironment, parseToolCall, type Environment, type ToolCall } from './tool-call.ts'
 import { shortTmpOf } from '../short-tmp.ts'
 
@@ -115,8 +115,7 @@ export class ToolServer {
   #syncWith(index: number): SandboxSync {
     const { directory, unitAt } = this.#dependencies
     const units = { first: unitAt(0), other: unitAt(index) }
-    const sync =
-      this.#syncs.get(index) ?? new SandboxSync({ units, index, statePath: agreementsPathOf(directory.path, index) })
+    const sync = this.#syncs.get(index) ?? new SandboxSync({ units, index, directory: directory.path })
     this.#syncs.set(index, sync)
     return sync
   }

@@ -1,12 +1,11 @@
-import { existsSync, lstatSync, readFileSync, rmSync } from 'node:fs'
+import { lstatSync, readFileSync, rmSync } from 'node:fs'
 import { open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { RoostError } from '../../../../overlay/index.ts'
-import { entrySchema } from '../messages.ts'
-import { unitStateFile } from '../state-file.ts'
-import { CARRIED_NAME, INITIAL_NAME } from './sandbox-replica.ts'
-import { agreementsPathOf, reopenConflict } from './sandbox-sync.ts'
+import { statusSchema } from '../messages.ts'
+import { agreementsFileOf, agreementsSchema, reopenConflict } from './agreements.ts'
+import { CARRIED_NAME, SandboxReplica } from './sandbox-replica.ts'
 
 /**
  * Carries the state of `SandboxSync` through a checkpoint. The restored sandboxes differ, and without it the files that
@@ -20,13 +19,11 @@ interface Sandbox {
 
 const CARRIED_BYTES_MAX = 256 * 1024 ** 2
 
-const size = z.int().min(0).exactOptional()
-const agreement = z.object({ first: z.string(), other: z.string(), commonBytes: size, mergedBytes: size })
 const carriedSchema = z.object({
-  version: z.literal(1),
-  initial: z.array(z.tuple([z.string(), entrySchema])),
+  version: z.literal([1, 2]),
+  initial: z.array(z.tuple([z.string(), statusSchema.extend({ content: z.string().optional() })])),
   /** By the index of the other node. */
-  agreed: z.array(z.array(z.tuple([z.string(), agreement]))),
+  agreed: z.array(agreementsSchema),
 })
 
 /** Puts the state into the sandbox while `pack` runs. */
@@ -35,12 +32,9 @@ export async function withSyncStateInside<Result>(
   nodesCount: number,
   pack: () => Promise<Result>,
 ): Promise<Result> {
-  const initial = unitStateFile(join(path, INITIAL_NAME)).read() ?? []
-  const agreed = Array.from(
-    { length: nodesCount },
-    (_, index) => unitStateFile(agreementsPathOf(path, index)).read() ?? [],
-  )
-  const text = Buffer.from(JSON.stringify({ version: 1, initial, agreed }))
+  const initial = await new SandboxReplica({ path, work }, { isMovable: true }).exportInitial()
+  const agreed = Array.from({ length: nodesCount }, (_, index) => agreementsFileOf(path, index).read() ?? [])
+  const text = Buffer.from(JSON.stringify({ version: 2, initial, agreed }))
   if (text.length > CARRIED_BYTES_MAX) throw new RoostError('UNIT_FAILED', 'the sandbox has too many files')
   const carried = join(work, CARRIED_NAME)
   await rm(carried, { force: true })
@@ -56,14 +50,15 @@ export async function withSyncStateInside<Result>(
 }
 
 /** Takes the state out of a restored sandbox. Does nothing once the unit has started. */
-export function restoreSyncState({ path, work }: Sandbox, nodesCount: number): void {
+export async function restoreSyncState({ path, work }: Sandbox, nodesCount: number): Promise<void> {
+  const replica = new SandboxReplica({ path, work }, { isMovable: true })
   const carried = join(work, CARRIED_NAME)
   const stats = lstatSync(carried, { throwIfNoEntry: false })
-  if (existsSync(join(path, INITIAL_NAME)) || !stats?.isFile() || stats.size > CARRIED_BYTES_MAX) return
+  if (replica.hasStarted || !stats?.isFile() || stats.size > CARRIED_BYTES_MAX) return
   const { initial, agreed } = carriedSchema.parse(JSON.parse(readFileSync(carried, 'utf8')))
   for (const [index, entries] of agreed.slice(0, nodesCount).entries())
     if (entries.length > 0)
-      unitStateFile(agreementsPathOf(path, index)).writeSync(entries.map(([name, one]) => [name, reopenConflict(one)]))
-  unitStateFile(join(path, INITIAL_NAME)).writeSync(initial)
+      agreementsFileOf(path, index).writeSync(entries.map(([name, one]) => [name, reopenConflict(one)]))
+  await replica.importInitial(initial)
   rmSync(carried)
 }

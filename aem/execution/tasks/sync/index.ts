@@ -1,3 +1,3 @@
 export { SandboxReplica } from './sandbox-replica.ts'
-export { agreementsPathOf, SandboxSync } from './sandbox-sync.ts'
+export { SandboxSync } from './sandbox-sync.ts'
 export { restoreSyncState, withSyncStateInside } from './carried-state.ts'

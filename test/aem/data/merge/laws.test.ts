@@ -1,9 +1,12 @@
 import { mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 import fc from 'fast-check'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { decide, decideAsOne, type Origin } from '../../../../aem/data/merge/index.ts'
+import { CLOCK_TICK_MS } from '../../../../aem/execution/results/index.ts'
 import { SLOW } from '../../../support/long-test.ts'
+import { sandboxes } from '../../execution/tasks/sandboxes.ts'
 import { treeOf } from '../results/tree.ts'
 import { Project, type Job } from './project.ts'
 
@@ -184,6 +187,62 @@ describe('a merge on disk', SLOW, () => {
           expect(disturbed).toEqual(calm)
         },
       ),
+      RUNS,
+    )
+  })
+})
+
+describe("the merge between a job's nodes", SLOW, () => {
+  const files = fc.dictionary(fc.constantFrom(...NAMES), fc.constant('0'))
+  /** What each node does in a step. A longer text that starts like the file is an append. */
+  const steps = fc.array(fc.tuple(changesOf(NAMES, ['0', 'f', '0f', '0s']), changesOf(NAMES, ['0', 'o', '0o', '0s'])), {
+    maxLength: 3,
+  })
+
+  async function play(initial: Record<string, string>, work: [Changes, Changes][], disturb = (_root: string) => {}) {
+    const { first, other, sync } = await sandboxes(initial)
+    const outcomes = []
+    for (const [ours, theirs] of work) {
+      const before = treeOf(first)
+      await pause(CLOCK_TICK_MS)
+      change(first, ours)
+      change(other, theirs)
+      for (const root of [first, other]) disturb(root)
+      const warnings = (await sync().pull()).sort()
+      const after = treeOf(first)
+      expect([await sync().pull(), treeOf(first)]).toEqual([[], after])
+      await sync().push()
+      expect(treeOf(other)).toEqual(after)
+      outcomes.push({ before, after, warnings })
+    }
+    return outcomes
+  }
+
+  test('loses nothing that either node wrote, and ends with one tree', async () => {
+    await fc.assert(
+      fc.asyncProperty(files, steps, async (initial, work) => {
+        for (const [at, { before, after }] of (await play(initial, work)).entries())
+          for (const [name, text] of work[at]!.flatMap((changes) => Object.entries(changes))) {
+            const [base, kept] = [before[name], after[name]]
+            if (text === undefined || text === base) continue
+            const isJoined = base !== undefined && text.startsWith(base) && kept?.startsWith(base)
+            if (isJoined && after[`${name}.node-1`] !== text) expect(kept).toContain(text.slice(base.length))
+            else expect([kept, after[`${name}.node-1`]]).toContain(text)
+          }
+      }),
+      RUNS,
+    )
+  })
+
+  test('decides the same whatever the file times say', async () => {
+    const times = fc.infiniteStream(fc.constantFrom(1, 1, 2, 2e9))
+    await fc.assert(
+      fc.asyncProperty(files, steps, times, async (initial, work, seconds) => {
+        const disturbed = await play(initial, work, (root) => {
+          for (const name of Object.keys(treeOf(root))) utimesSync(join(root, name), 0, seconds.next().value!)
+        })
+        expect(disturbed).toEqual(await play(initial, work))
+      }),
       RUNS,
     )
   })

@@ -1,27 +1,11 @@
 import { randomUUID } from 'node:crypto'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
-import { CHUNK_BYTES, type AskUnit } from '../../../../aem/execution/tasks/messages.ts'
-import { SandboxReplica, SandboxSync } from '../../../../aem/execution/tasks/sync/index.ts'
-
-/** Creates two sandboxes with the same files. `sync` starts from the stored state each time, as after a restart. */
-async function sandboxes() {
-  const root = fs.mkdtempSync(join(tmpdir(), 'roost-sync-'))
-  onTestFinished(() => fs.rmSync(root, { recursive: true }))
-  const open = async (name: string): Promise<AskUnit> => {
-    const work = join(root, name, 'work')
-    fs.mkdirSync(join(work, 'dir'), { recursive: true })
-    fs.writeFileSync(join(work, 'log'), 'start\n')
-    const replica = new SandboxReplica({ path: join(root, name), work })
-    await replica.recordInitial()
-    return (message) => replica.answer(message as never) as never
-  }
-  const units = { first: await open('first'), other: await open('other') }
-  const sync = (): SandboxSync => new SandboxSync({ units, index: 1, statePath: join(root, 'state') })
-  return { root, units, sync, first: join(root, 'first/work'), other: join(root, 'other/work') }
-}
+import { expect, test } from 'vitest'
+import { CHUNK_BYTES } from '../../../../aem/execution/tasks/messages.ts'
+import { restoreSyncState, withSyncStateInside } from '../../../../aem/execution/tasks/sync/index.ts'
+import { treeOf } from '../../data/results/tree.ts'
+import { sandboxes } from './sandboxes.ts'
 
 test('copies large files, odd names, modes, links and deletions, and never copies them back', async () => {
   const { first, other, sync } = await sandboxes()
@@ -60,6 +44,78 @@ test('merges each appended line once, and keeps both versions after other confli
   expect(['log', 'log.node-1'].map((name) => fs.readFileSync(join(first, name), 'utf8'))).toEqual([first, other])
 })
 
+test.for([true, false])('keeps equal additions, and one to a touched file (hashed: %s)', async (isHashed) => {
+  const { first, other, sync } = await sandboxes({ log: 'a', touched: 'a' }, { isHashed })
+  for (const directory of [first, other]) fs.appendFileSync(`${directory}/log`, 'b')
+  fs.utimesSync(`${first}/touched`, 1, 1)
+  fs.appendFileSync(`${other}/touched`, 'b')
+  expect([await sync().pull(), treeOf(first)]).toEqual([[], { log: 'abb', touched: 'ab' }])
+})
+
+test('passes on a new time or mode without the contents, and reads no untouched file', async () => {
+  const { first, other, sync, requests } = await sandboxes()
+  await sync().push()
+  expect(requests).toEqual(['changes'])
+  fs.chmodSync(`${first}/log`, 0o700)
+  fs.utimesSync(`${first}/log`, 5, 5)
+  await sync().push()
+  const { mode, mtimeMs } = fs.statSync(`${other}/log`)
+  expect([mode & 0o777, mtimeMs, requests.includes('read')]).toEqual([0o700, 5_000, false])
+})
+
+test('keeps what a task writes while its file is being replaced', async () => {
+  const { first, other, sync, units } = await sandboxes()
+  fs.writeFileSync(`${other}/log`, 'other')
+  const ask = units.first
+  units.first = (message) => {
+    if (message.type === 'upload') fs.writeFileSync(`${first}/log`, 'late')
+    return ask(message)
+  }
+  await sync().pull()
+  expect(treeOf(first)).toEqual({ log: 'late', 'log.node-1': 'other' })
+})
+
+test('continues from the state that 0.4 has stored', async () => {
+  const { root, first, other, sync } = await sandboxes({}, { isHashed: false })
+  const put = (directory: string, name: string, text: string): string => {
+    fs.writeFileSync(join(directory, name), text)
+    const { ino, size, mtimeMs, mode } = fs.statSync(join(directory, name))
+    return `${ino} ${size} ${mtimeMs} ${mode}`
+  }
+  const agreed = ['pushed', 'pulled', 'both', 'log', 'deleted'].map((name): unknown => [
+    name,
+    { first: put(first, name, 'a'), other: put(other, name, 'a'), commonBytes: 1 },
+  ])
+  put(first, 'merged', 'a01')
+  agreed.push(['merged', { first: 'outdated', other: put(other, 'merged', 'a1'), commonBytes: 1, mergedBytes: 2 }])
+  fs.writeFileSync(`${root}/first/synced-1`, JSON.stringify(agreed))
+  for (const [name, text] of Object.entries({ pushed: 'new', both: 'first', log: 'a0' })) put(first, name, text)
+  for (const [name, text] of Object.entries({ pulled: 'new', both: 'other', log: 'a1', merged: 'a12' }))
+    put(other, name, text)
+  fs.rmSync(`${other}/deleted`)
+  await sync().push()
+  expect(treeOf(other)['pushed']).toBe('new')
+  await sync().pull()
+  const expected = { pushed: 'new', pulled: 'new', both: 'first', 'both.node-1': 'other', log: 'a01', merged: 'a012' }
+  expect(treeOf(first)).toEqual(expected)
+})
+
+test('a checkpoint keeps a rewrite that left the size and time alone', async () => {
+  const before = await sandboxes({ log: 'a', same: 'a' }, { isMovable: true })
+  const after = await sandboxes({}, { isMovable: true })
+  fs.writeFileSync(`${before.other}/log`, 'b')
+  fs.utimesSync(`${before.other}/log`, 1, 1)
+  for (const side of ['first', 'other'] as const) {
+    const [from, to] = [before, after].map((one) => ({ path: join(one.root, side), work: one[side] }))
+    await withSyncStateInside(from!, 2, async () =>
+      fs.cpSync(from!.work, to!.work, { recursive: true, preserveTimestamps: true }),
+    )
+    fs.rmSync(join(to!.path, 'initial-files'))
+    await restoreSyncState(to!, 2)
+  }
+  expect([await after.sync().pull(), treeOf(after.first)]).toEqual([[], { log: 'b', same: 'a' }])
+})
+
 test.each(['../../private', 'out/private', 'direct'])('the path %s does not leave the sandbox', async (path) => {
   const { root, other, units } = await sandboxes()
   fs.writeFileSync(`${root}/private`, 'private')
@@ -69,6 +125,8 @@ test.each(['../../private', 'out/private', 'direct'])('the path %s does not leav
   const upload = randomUUID()
   const entry = { kind: 'file', version: '', bytes: 1, mode: 0o600, mtimeMs: 0 } as const
   await units.other({ type: 'upload', upload, offset: 0, data: 'eA==' })
-  await expect(units.other({ type: 'commit', upload, path, entry, appends: true })).rejects.toThrow(/ENO|ELOOP|invalid/)
+  await expect(units.other({ type: 'commit', upload, path, entry, contents: 'append' })).rejects.toThrow(
+    /ENO|ELOOP|invalid/,
+  )
   expect([read.data, fs.readFileSync(`${root}/private`, 'utf8')]).toEqual(['', 'private'])
 })
