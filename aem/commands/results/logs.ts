@@ -1,11 +1,19 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
-import { isFinal, LISTED_COUNT_MAX, OUTPUT_STREAMS, parseUnitId } from '../../protocol/index.ts'
-import { findJob, placedOf, showJob, unitName, unitOutput, type UnitName } from '../../client/index.ts'
+import {
+  hasElement,
+  isFinal,
+  LISTED_COUNT_MAX,
+  OUTPUT_STREAMS,
+  parseElementId,
+  parseUnitId,
+  submittedIdOf,
+} from '../../protocol/index.ts'
+import { findJob, placedOf, shortId, showJob, unitName, unitOutput, type UnitName } from '../../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
 import { sharesOutput, watchJob } from './watch.ts'
-import type { ResultPlan } from '../../service/index.ts'
+import type { Job, ResultPlan } from '../../service/index.ts'
 import { findPlan, missingUnitsError } from './plan.ts'
 
 export interface LogsOptions {
@@ -25,7 +33,9 @@ export async function logs(context: CommandContext, name: string, options: LogsO
   if (options.follow && attempt !== undefined)
     throw new RoostError('USAGE', '--follow cannot be combined with --attempt')
   const job = await findJob(context, name).catch(async (thrown: unknown) => {
-    const plan = await findPlan(context, name, attempt).catch(() => Promise.reject(thrown))
+    const plan = await findPlan(context, name, attempt).catch(async () => {
+      throw (await missingElementError(context, name, thrown)) ?? thrown
+    })
     await printPlan(context, plan, options)
   })
   if (!job) return
@@ -58,6 +68,13 @@ export async function logs(context: CommandContext, name: string, options: LogsO
       `this is only attempt ${job.attempt}; \`roost logs -f ${job.id}\` includes the attempts that it continues`,
       'warning',
     )
+  if (
+    parseElementId(job.id) &&
+    attempt === undefined &&
+    job.attempt <= 1 &&
+    job.units.every(({ unitId }) => unitId === undefined)
+  )
+    return options.isForProgram ? undefined : noteUnstartedElement(context, job)
   const failures: RoostError[] = []
   for await (const { job: placed, element } of placedOf(context, job))
     for (const { index, state, reason, unitId } of placed.units) {
@@ -85,6 +102,34 @@ export async function logs(context: CommandContext, name: string, options: LogsO
       cause: failure,
       hint: 'check their nodes with `roost nodes`, or select a unit with --unit',
     })
+}
+
+/** An element knows nothing of what holds up its whole array, such as a dependency. */
+async function noteUnstartedElement(context: CommandContext, job: Job): Promise<void> {
+  const array = isFinal(job.state) ? undefined : await findJob(context, submittedIdOf(job.id))
+  const { reason } = array && array.startedAtMs === undefined ? array : job
+  context.output.progress(
+    `element ${parseElementId(job.id)!.element} has not started: ${inLocalTime(reason)}`,
+    'warning',
+  )
+}
+
+/** Explains why `ARRAY_N` was not found, if the array itself is there. */
+async function missingElementError(
+  context: CommandContext,
+  name: string,
+  cause: unknown,
+): Promise<RoostError | undefined> {
+  const [, arrayName, element] = /^(.+)_(\d+)$/.exec(name) ?? []
+  if (arrayName === undefined || asRoostError(cause).code !== 'JOB_NOT_FOUND') return undefined
+  // Otherwise the first error already says that the job is missing.
+  const job = await findJob(context, arrayName).catch(() => undefined)
+  if (!job || job.array?.groups.some((group) => hasElement(group, Number(element)))) return undefined
+  const id = shortId(job.id)
+  return new RoostError('JOB_NOT_FOUND', `job ${id} ${job.array ? `has no element ${element}` : 'is not an array'}`, {
+    cause,
+    hint: job.array ? `see its elements with \`roost show ${id}\`` : `use \`roost logs ${id}\``,
+  })
 }
 
 /** Prints the units that have started, or what remains of a job whose log was lost with its submit node. */

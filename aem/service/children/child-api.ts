@@ -170,7 +170,7 @@ export class ChildApi {
   #differenceFrom({ unitId, node }: Call, id: JobId, repeat: Plain): string | undefined {
     const first = this.#dependencies.agent.familyOf(unitId, node).children.find((child) => child.id === id)
     if (!first || bodyIn(first.statement)['fingerprint'] === bodyIn(repeat)['fingerprint']) return undefined
-    return `this key returns job ${id}, which has another description or other files; use a new key to run a second job`
+    return `this key returns job ${id} as it was first submitted, although the options, the files or their directory differ now; only a new key runs a second job`
   }
 
   async #list(call: Call): Promise<Response> {

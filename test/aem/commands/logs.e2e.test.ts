@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { logs } from '../../../aem/commands/results/logs.ts'
+import { submitDetached } from '../../../aem/commands/launch/plan.ts'
 import { run } from '../../../aem/commands/launch/run.ts'
 import { Grid, statusOf, terminalAt } from '../service/grid.ts'
 
@@ -17,4 +18,12 @@ test('logs prints the output that it can reach, and fails if a node without a ba
     message: "could not read the output of 1 of the job's units",
   })
   expect(reader.stdout().match(/hello/g)).toHaveLength(1)
+})
+
+test('logs says that an element does not exist, or has not started', async () => {
+  const terminal = terminalAt(await new Grid().add(0))
+  await submitDetached(terminal.context, { raw: { run: 'true', array: '1-2', hold: true }, inputs: [] })
+  await expect(logs(terminal.context, '@last_0', {})).rejects.toThrow(/^job \w+ has no element 0$/)
+  await logs(terminal.context, '@last_1', {})
+  expect(terminal.progress.at(-1)).toMatch(/element 1 has not started: .*held/)
 })
