@@ -48,6 +48,8 @@ export interface JobWithInputs {
   readonly fresh?: boolean | undefined
   /** The paths of those that were sent. `withFolder` sets it. */
   readonly sentResults?: ReadonlySet<string>
+  /** The earlier runs of a job that is repeated as a whole. It starts without their results, unless it continues from them. */
+  readonly replaces?: readonly string[] | undefined
   /** What stayed behind although the job may need it. `withFolder` sets it. */
   readonly leftOut?: LeftOut | undefined
   /** An idempotency key: the same job with the same key is only created once. */
@@ -113,6 +115,7 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
     inputs: job.inputs.filter((input) => !isInline(input)),
     yes: job.yes === true,
     fresh: job.fresh === true,
+    replaces: job.replaces,
     sentResults,
     onLeftOut: (found) => (leftOut = found),
     onDigest: job.key === undefined ? undefined : (digest) => (contentDigest = digest),

@@ -8,8 +8,7 @@ import { describe, differencesBetween, KEPT_COPY, stateOf, STDOUT, textOf, type 
 import type { Lab } from './lab.ts'
 import type { Action, Refusal, Rerun, Scenario, Submission } from './scenarios.ts'
 
-const REASONS: Readonly<Record<Refusal['type'] | 'unsent', string>> = {
-  unsent: 'an earlier result that was not sent is kept under another name',
+const REASONS: Readonly<Record<Refusal['type'], string>> = {
   conflict: 'both versions of a file that has changed here are kept, and the command fails',
   'other-branch': 'results for another branch wait, and the command fails',
 }
@@ -70,7 +69,6 @@ export class ScenarioPlayer {
       case 'look':
         return this.#look(action.job, action.path)
       case 'get':
-        if (action.unsent) return this.#getOver(action.job, action.unsent)
         return action.refusal ? this.#getRefused(action.job, action.refusal) : this.#get(action.job, action.isForced)
       case 'compare':
         return differencesBetween(this.#stateOf('local'), this.#stateOf('grid')).map(textOf)
@@ -151,21 +149,13 @@ export class ScenarioPlayer {
     return [...lost, ...statusFaults(0, status)]
   }
 
-  async #getOver(job: string, path: string): Promise<string[]> {
-    const before = this.#stateOf('grid').get(path)
-    const { status, stderr, lost } = await this.#roost('get', this.#jobs.get(job)!.id)
-    const faults = [...lost, ...statusFaults(0, status), ...this.#takeCopy(path, before, stderr, 'is kept as')]
-    if (faults.length === 0) this.deliberate.push(REASONS.unsent)
-    return faults
-  }
-
-  /** Checks that roost has kept a version beside a file and has named it after `phrase`, and then deletes it. */
-  #takeCopy(path: string, contents: string | undefined, notes: string, phrase: string): string[] {
+  /** Checks that roost has kept a version beside a file and has named it, and then deletes it. */
+  #takeCopy(path: string, contents: string | undefined, notes: string): string[] {
     const state = this.#stateOf('grid')
     const copy = [...state.keys()].find((name) => name !== path && name.replace(KEPT_COPY, '') === path)
     if (copy === undefined || state.get(copy) !== contents) return [`${contents} is not kept beside ${path}`]
     rmSync(join(this.#desk.folderOf('grid'), copy))
-    return notes.includes(`${phrase} ${copy}\n`) ? [] : [`${copy} is not reported`]
+    return notes.includes(`the job's version is ${copy}\n`) ? [] : [`${copy} is not reported`]
   }
 
   /** Checks that a fetch fails, says why, and leaves exactly what the rule demands. */
@@ -180,7 +170,7 @@ export class ScenarioPlayer {
     } else {
       const { path, writer } = refusal
       if (after.get(path) !== before.get(path)) faults.push(`the folder's version of ${path} was replaced`)
-      faults.push(...this.#takeCopy(path, this.#jobs.get(writer)!.left.get(path), stderr, "the job's version is"))
+      faults.push(...this.#takeCopy(path, this.#jobs.get(writer)!.left.get(path), stderr))
     }
     if (faults.length === 0) this.deliberate.push(REASONS[refusal.type])
     return faults

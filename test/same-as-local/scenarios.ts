@@ -36,8 +36,6 @@ export interface Fetch {
   readonly job: string
   readonly isForced?: boolean
   readonly refusal?: Refusal
-  /** An earlier result that the job was not sent, which must be kept under another name. */
-  readonly unsent?: string
 }
 
 export type Action =
@@ -157,7 +155,7 @@ const SCENARIOS = {
       ...dealer.deal<Action[]>('rerun', [
         [{ ...same, isAttached: true }, COMPARE, again],
         [edit('rm fit.pt'), { ...same, isAttached: true }, COMPARE, again],
-        [again, COMPARE, same, wait('same'), { type: 'get', job: 'same', unsent: 'fit.pt' }],
+        [again, COMPARE, same, wait('same'), { type: 'get', job: 'same' }],
       ]),
     ]
   },

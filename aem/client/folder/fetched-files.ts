@@ -69,7 +69,7 @@ export async function writeProvenance(
 ): Promise<(Disposable & { readonly entry: Selection['entries'][number] }) | undefined> {
   if (!stage.results?.length || overlay) return undefined
   const provenance = await provenanceOf(journal, stage.results, new Set(entries.map(({ path }) => path)))
-  if (Object.values(provenance).every(({ length }) => length === 0)) return undefined
+  if (Object.values(provenance).every((list) => !list?.length)) return undefined
   const directory = mkdtempSync(join(tmpdir(), 'roost-provenance-'))
   const file = join(directory, PROVENANCE_NAME)
   writeFileSync(file, JSON.stringify(provenance))

@@ -20,6 +20,8 @@ export interface FolderJob {
   readonly fresh: boolean
   /** Receives the path of each of those that is sent. */
   readonly sentResults: Set<string>
+  /** The earlier runs of a job that is repeated as a whole. */
+  readonly replaces?: readonly string[] | undefined
   /** Receives what stays behind although the job may need it, if there is any. */
   readonly onLeftOut: (leftOut: LeftOut) => void
   /** Receives the `contentDigestOf` the files, if they are sent as a snapshot. */

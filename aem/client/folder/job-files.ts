@@ -14,8 +14,10 @@ import {
   type SettledSelection,
 } from '../../data/folders/scan/index.ts'
 import { Journal } from '../../data/results/index.ts'
+import { submittedIdOf } from '../../protocol/index.ts'
 import type { FolderContext, FolderJob } from './folder-job.ts'
 import { withoutUnfinished } from './fetched-files.ts'
+import { withoutReplacedRuns } from './replaced-runs.ts'
 
 /** Opens the record of the results in a job's folder, if it has one. */
 export function journalOf({ stateDir }: FolderContext, { description, directory }: FolderJob): Journal | undefined {
@@ -60,7 +62,10 @@ async function selectWithResults(
     laterTimesOf: (path, stats) => journal.laterTimesOf(path, stats),
   }
   const selected = await selectFiles(inputs, { ...options, earlier })
-  const selection = await withoutUnfinished(selected, journal, { output, named, parents: stage.results ?? [] })
+  const parents = stage.results ?? []
+  const runs = (job.replaces ?? []).filter((run) => !parents.some((parent) => submittedIdOf(parent) === run))
+  const finished = await withoutUnfinished(selected, journal, { output, named, parents })
+  const selection = await withoutReplacedRuns(finished, journal, { output, named, runs })
   for (const { path } of selection.results) job.sentResults.add(path)
   const isResult = ({ type, path }: Selection['entries'][number]): boolean =>
     type === 'file' && !isTaken(path) && journal.recordOf(path) !== undefined

@@ -198,7 +198,12 @@ class Upload {
     reportOmissions(output, this.#job, selection, local.growing)
     suggestOwnInput(output, this.#job, selection)
     const outside = this.#inputs.filter(({ name, file }) => resolve(file) !== resolve(this.#job.directory, name))
-    journal?.recordUpload(snapshot.sha256, { readAtMs, head, outside: outside.map(({ name }) => name) })
+    journal?.recordUpload(snapshot.sha256, {
+      readAtMs,
+      head,
+      undone: selection.undone,
+      outside: outside.map(({ name }) => name),
+    })
     this.#job.onDigest?.(contentDigestOf(this.#job, local.entries, journal))
     return snapshot
   }

@@ -9,6 +9,7 @@ import {
   isInstalledEnvironment,
   mergeFields,
   readDescription,
+  RUN_LABELS,
   sandboxFileOf,
   subsetText,
   volumePathOf,
@@ -28,6 +29,7 @@ import { recallExported } from '../exported-variables.ts'
 import { learnRerunsOf, withRunLabels } from '../grid-runs.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
 import { withEarlierResults, withStartLabel } from '../results/index.ts'
+import { rerunsOf } from '../runs.ts'
 import { withContinuation } from './continuation.ts'
 import { modifiedMsOf, planFile } from './file-plans.ts'
 import { runInForeground } from './follow.ts'
@@ -119,8 +121,10 @@ export async function planRerun(
   }
   const repeats = { id: past.id, isPartial: elements !== undefined }
   const labelled = withRunLabels(context, raw, past.description, repeats)
+  const firstId = past.description.labels[RUN_LABELS.first] ?? past.id
   const unlinked = checked({
     ...base,
+    replaces: elements ? undefined : [past.id, firstId, ...rerunsOf(context, firstId)],
     raw: mergeFields(labelled, await linkedFilesFor(context, past.description)),
     repeats,
   })

@@ -58,7 +58,7 @@ export async function withEarlierResults(
     if (upload && existsSync(directory)) {
       const journal = new Journal(context.stateDir, directory)
       if (!journal.hasFetched(id)) requireSameBranch(context, plan, directory, advice)
-      journal.recordReadTime(submittedIdOf(plan.id), upload.readAtMs)
+      journal.recordReadTime(submittedIdOf(plan.id), upload)
     }
     const isPaired = on === 'corresponding' && array !== undefined && plan.isArray
     for (const earlier of plan.after ?? []) results.add(isPaired ? earlier : earlierJobFor(earlier))

@@ -21,7 +21,7 @@ import {
   type Selection,
 } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
-import { shortId } from '../../client/index.ts'
+import { findJob, shortId } from '../../client/index.ts'
 import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
 import { findPlan, unitDirectory } from './plan.ts'
@@ -85,7 +85,9 @@ export async function bringBack(
   } catch (thrown) {
     const { code, message, hint } = asRoostError(thrown)
     const advice =
-      code === 'CONFLICT' || code === 'RECORD_NOT_FOUND' ? hint : `try again with \`roost get ${shortId(id)}\``
+      ['CONFLICT', 'RECORD_NOT_FOUND', 'STORE_FAILED', 'DISK_FULL'].includes(code) && hint
+        ? hint
+        : `try again with \`roost get ${shortId(id)}\``
     context.output.progress(`${message}; ${advice}`, 'warning')
     return { isComplete: false, report: report.toJSON() }
   }
@@ -134,6 +136,7 @@ export async function fetchResults(
   const journal = new Journal(context.stateDir, to)
   const displacedFiles = new DisplacedFiles(context.stateDir)
   displacedFiles.expire()
+  if (listing.entries.length > 0) journal.requireRoom(listing.entries.length)
   const job = { ...jobOf(context, plan, journal), repeatedElements, updates: plan.folder !== undefined || updates }
   const folder = new UserFolder(journal, job, listing.entries, { displacedFiles, suffixOf })
   const merging = new Merge(to, folder, {
@@ -156,20 +159,23 @@ export async function fetchResults(
   const hasOneTree = isMerged || plan.units.every((unit) => directoryOf(unit) === '')
   if (hasOneTree) await merging.plan(sorted).catch(failOnDisk)
   if (plan.folder && plan.hasEnded && !selection) await merging.clearWay(sorted).catch(failOnDisk)
-  const downloaded = await merging.download(source, listing.entries, {
-    onProgress,
-    ...(!hasOneTree && { directoryOf }),
-  })
-  line?.end()
+  const downloaded = await merging
+    .download(source, listing.entries, {
+      onProgress,
+      ...(!hasOneTree && { directoryOf }),
+    })
+    .finally(() => line?.end())
   const isComplete = listing.failures.length === 0 && downloaded.skipped.every(({ error }) => !error)
   const isFinal = !selection && plan.hasEnded && isComplete
   // Single files are also fetched into directories that have nothing to do with the job.
   const isForProject = plan.folder !== undefined && (isFinal || isSubmitDirectory(context, plan, to))
+  const hasSucceeded = isFinal && Boolean(job.upload.undone?.length) && (await isDone(context, plan.id))
   const hasArrived = downloaded.placed.length > 0
   try {
+    await folder.removeCopies(merging.destination)
     if (plan.folder) folder.recordDirectories(merging.destination)
     if (isFinal && plan.folder && !plan.missingCount)
-      await merging.applyDeletions([...sorted, ...(await folder.listVanished(merging.destination))])
+      await merging.applyDeletions([...sorted, ...(await folder.listVanished(merging.destination, hasSucceeded))])
     if (isFinal && (hasArrived || isForProject)) folder.markFetched(merging.removed)
     else if (isForProject && hasArrived) folder.markPartlyFetched()
   } catch (thrown) {
@@ -181,6 +187,7 @@ export async function fetchResults(
   if (context.signal.aborted) throw new RoostError('CANCELLED', 'interrupted before all files were fetched')
   report.addListing(plan, listing)
   report.addDownload(plan, downloaded, { to, force })
+  if (hasArrived && !force) report.addClashes(plan, await merging.listClashes())
   report.addLeftBehind(plan, listing, merging)
   if (listing.failures.length > 0) return
   const isWholeJob = !parseElementId(plan.id) && runsCompletedBy(context, submittedIdOf(plan.id)).length === 0
@@ -197,12 +204,17 @@ async function markEdits({ stateDir, output }: CommandContext, to: string): Prom
     const names = hasBuildFile(to) ? await touchEdits(new Journal(stateDir, to)) : []
     if (names.length > 0)
       output.progress(
-        `touched ${filesText(names.length, names)}, which changed while the job ran, so that make notices`,
+        `touched ${filesText(names.length, names)}, last saved or restored while a job ran, so that make notices any edit`,
       )
   } catch (thrown) {
     const { message } = asRoostError(thrown)
     output.progress(`make may overlook files that you edited while the job ran; touch them (${message})`, 'warning')
   }
+}
+
+async function isDone(context: CommandContext, id: string): Promise<boolean> {
+  // Results can outlive the job's log. In doubt, those of earlier runs stay.
+  return (await findJob(context, id).catch(() => undefined))?.state === 'done'
 }
 
 function suffixOf(id: string): string {

@@ -32,6 +32,7 @@ export class FetchReport {
   readonly #output: Output
   readonly #printsPaths: boolean
   readonly #deletedHere = new Set<string>()
+  readonly #inUse = new Set<string>()
   /** The groups of the merge that was added last. */
   #diverted: Merge['diverted'] | undefined
   #warningsCount = 0
@@ -92,17 +93,25 @@ export class FetchReport {
     }
     this.#addLocalConflicts(plan, placed, to)
     const names = this.#addVariants(placed, to)
-    const hint = `give each unit its own file names, for example with $ROOST_${plan.isArray ? 'ARRAY_' : ''}INDEX`
+    const hint = ownNamesHint(plan)
     if (names.length > 0 && !force)
       this.fail(
         new RoostError('CONFLICT', `units wrote different contents to ${filesText(names.length, names)}`, { hint }),
       )
   }
 
+  addClashes(plan: ResultPlan, clashes: readonly string[]): void {
+    for (const text of clashes) {
+      if (this.#error) this.#warn(text)
+      this.fail(new RoostError('CONFLICT', text, { hint: `${ownNamesHint(plan)}, or accept this with --force` }))
+    }
+  }
+
   /** Reports the local files that were renamed, removed or replaced. `displacedTo` has their previous versions. */
-  addMerge({ removed, conflicts, diverted }: Merge, folder: UserFolder, to: string, displacedTo = ''): void {
+  addMerge({ removed, conflicts, diverted, inUse }: Merge, folder: UserFolder, to: string, displacedTo = ''): void {
     const { kept, displaced } = folder
     this.#diverted = diverted
+    for (const root of inUse) this.#inUse.add(root)
     for (const [name, { origin, local }] of conflicts) {
       if (!local) this.#deletedHere.add(name)
       const job = origin === 'parallel' ? folder.writerOf(name) : undefined
@@ -115,7 +124,10 @@ export class FetchReport {
       this.#warn(`${version} of ${join(to, name)} is kept as ${path}`)
     }
     for (const name of removed) this.#removed.add(name)
-    if (removed.size > 0) this.#output.progress(`removed what the job deleted: ${someOf([...removed].sort())}`)
+    const reasonOf = (name: string): string =>
+      folder.outdated.has(name) ? 'only an earlier run wrote' : 'the job deleted'
+    for (const [reason, names] of Map.groupBy(removed, reasonOf))
+      this.#output.progress(`removed what ${reason}: ${someOf(names.sort())}`)
     for (const name of displaced) this.#displaced.push({ name, path: join(displacedTo, name) })
     if (displaced.length > 0)
       this.#output.progress(`previous versions of ${someOf(displaced.toSorted())} are in ${displacedTo}`, 'warning')
@@ -127,14 +139,17 @@ export class FetchReport {
     for (const { entry } of entries) if (folder && entry.type === 'deleted' && entry.base) this.#deleted.add(entry.name)
     if (undeleted.size > 0) {
       const names = [...undeleted].sort()
-      const message = `the job deleted ${filesText(names.length, names)}, but your version exists only here and was kept`
+      const message = `the job deleted ${filesText(names.length, names)}, but your version ${names.some((name) => this.#inUse.has(name)) ? 'is open in a program' : 'exists only here'} and was kept`
       const hint = `delete yours too, or let \`roost get ${shortId(id)} --force\` do that`
       if (this.#error) this.#warn(message)
       this.fail(new RoostError('CONFLICT', message, { hint }))
     }
     const caches = cachesIn(entries)
     if (caches.length > 0)
-      this.#output.progress(`left behind: ${someOf(caches)}; fetch with \`roost get ${shortId(id)} PATH\``, 'warning')
+      this.#output.progress(
+        `left behind: ${someOf(caches)}, which the job may not have changed; caches and repositories come only with \`roost get ${shortId(id)} PATH\``,
+        'warning',
+      )
   }
 
   /** Records a failure. The first one becomes the command's error. */
@@ -180,7 +195,9 @@ export class FetchReport {
         ? `was also written by job ${shortId(other)}, whose results this job did not get`
         : this.#deletedHere.has(root)
           ? 'was deleted here while the job changed it'
-          : conflictReason(root, keptAs, entry.base)
+          : this.#inUse.has(root)
+            ? 'is open in a program here'
+            : conflictReason(root, keptAs, entry.base)
       if (isKept) this.#warn(`${local} ${reason}; the job's version is ${join(to, keptAs)}`)
       else {
         if (conflicts.length > 1) this.#warn(`${local} already exists`)
@@ -194,7 +211,9 @@ export class FetchReport {
       (others.length < conflicts.length
         ? ', which writes through your links to directories; move anything else out of the way'
         : '') + (isUnsent ? '; to let a job update a file, send it with --in' : '')
-    const hint = `compare them, or take the job's with \`roost get ${shortId(id)} --force\`${advice}`
+    const hint = [...reported].some((root) => this.#inUse.has(root))
+      ? `close the program, and repeat \`roost get ${shortId(id)}\``
+      : `compare them, or take the job's with \`roost get ${shortId(id)} --force\`${advice}`
     if (conflicts.length > 0)
       this.fail(new RoostError('CONFLICT', `kept both versions of ${filesText(conflicts.length)}`, { hint }))
   }
@@ -222,6 +241,10 @@ export class FetchReport {
     else if (this.#warningsCount === WARNINGS_COUNT_MAX + 1)
       this.#output.progress('further warnings are not shown; --json lists all files', 'warning')
   }
+}
+
+function ownNamesHint({ isArray }: ResultPlan): string {
+  return `give each unit its own file names, for example with $ROOST_${isArray ? 'ARRAY_' : ''}INDEX`
 }
 
 /** Returns whether a result is in another directory, because a link or a file has the name of its own. */

@@ -1,6 +1,6 @@
 import { DATABASE_SUFFIXES, mainFileOf } from '../disk/index.ts'
 import { parentOf } from '../folders/index.ts'
-import { digestOf, withSuffix, type ListedEntry, type ResultUnit } from '../results/index.ts'
+import { digestOf, withSuffix, type FileEntry, type ListedEntry, type ResultUnit } from '../results/index.ts'
 
 /**
  * Some paths make sense only together. If one of them conflicts, all of the job's get another name:
@@ -48,17 +48,27 @@ export class DivertedGroups {
 
 /** Finds the groups in which the units of one job wrote different files. The first unit keeps the names. */
 export class UnitGroups {
+  /** The files that one unit deleted and another wrote. */
+  readonly contested = new Set<string>()
+  /** The files that several units made longer, with the same contents. */
+  readonly grownAlike = new Map<string, FileEntry>()
   readonly #created = new Set<string>()
   readonly #diverted = new Map<string, DivertedGroups>()
   /** The files that several units wrote: the first of these, and those whose contents differ from its. */
   readonly #shared = new Map<string, { readonly first: ResultUnit; readonly differing: Set<ResultUnit> }>()
   #first: ListedEntry | undefined
+  #lastDeleted: string | undefined
 
   /** Takes the next entry, in the order of names and then of units. */
   see(listed: ListedEntry): void {
     const { entry, unit } = listed
     if (entry.type === 'directory') this.#created.add(keyOf(unit, entry.name))
-    if (entry.type !== 'file' && entry.type !== 'link') return
+    if (entry.type === 'deleted') this.#lastDeleted = entry.name
+    const isWritten = entry.type === 'file' || entry.type === 'link'
+    // A log comes and goes with its database.
+    if (this.#lastDeleted === entry.name && mainFileOf(entry.name) === entry.name)
+      if (isWritten || this.#first?.entry.name === entry.name) this.contested.add(entry.name)
+    if (!isWritten) return
     const first = this.#first?.entry.name === entry.name ? this.#first : listed
     this.#first = first
     const differs = digestOf(first.entry) !== digestOf(entry)
@@ -68,6 +78,8 @@ export class UnitGroups {
     if (first !== listed) {
       const shared = this.#shared.get(entry.name) ?? { first: first.unit, differing: new Set() }
       if (differs) shared.differing.add(unit)
+      else if (entry.type === 'file' && entry.bytes > (entry.base?.bytes ?? Infinity))
+        this.grownAlike.set(entry.name, entry)
       this.#shared.set(entry.name, shared)
     }
     // A log may keep its name only beside the main file that it was written for.

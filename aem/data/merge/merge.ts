@@ -14,9 +14,9 @@ import {
   type ResultSource,
   type ResultUnit,
 } from '../results/index.ts'
-import { UnitGroups, DivertedGroups, partsOfDatabase, repositoryOf } from './groups.ts'
+import { UnitGroups, DivertedGroups, partsOfDatabase, repositoryOf, type Group } from './groups.ts'
 import { ResultTimes } from './result-times.ts'
-import { decide, decideAsOne, type Action, type Origin, type PathState } from './rules.ts'
+import { areBothAppended, decide, decideAsOne, type Action, type Origin, type PathState } from './rules.ts'
 
 /** Stands for contents that equal no others. */
 const [UNKNOWN_BASE, UNKNOWN_RESULT] = ['unknown base', 'unknown result']
@@ -29,6 +29,8 @@ export interface Tree {
   originOf(name: string, local: LocalFile | undefined, result: Result): Origin
   /** Guesses whether the job got a file as it is now. The lists of 0.4 lack the unchanged main file of a database. */
   looksAsSent(local: LocalFile): boolean
+  /** Returns whether a program has a file of a group open, and would go on writing to it after it was replaced. */
+  isInUse(group: Group): boolean
   /** Returns whether a file's contents exist elsewhere too. */
   hasCopy(local: LocalFile): Promise<boolean>
   /** Is called once `name` has a result's contents. `previous` is what had the name before. */
@@ -71,6 +73,8 @@ export class Merge {
   readonly removed = new Set<string>()
   /** The files that the job deleted, and that stay because they have changed or have no copy. */
   readonly undeleted = new Set<string>()
+  /** The roots of the groups that conflict because a local program has them open. Not even force replaces those. */
+  readonly inUse = new Set<string>()
   readonly #tree: Tree
   readonly #options: MergeOptions
   readonly #unitGroups = new UnitGroups()
@@ -181,6 +185,20 @@ export class Merge {
     }
   }
 
+  /** Describes each change that another of the job's units has undone, or hidden behind an equal one. Call it last. */
+  async listClashes(): Promise<string[]> {
+    const { contested, grownAlike } = this.#unitGroups
+    const clashes = [...contested].map((name) => `one unit deleted ${name} and another wrote it, so it was kept`)
+    for (const [name, { base, sha256 = UNKNOWN_RESULT }] of grownAlike) {
+      const start = await this.destination.startOf(name, base!)
+      const growth = { base: base!.content ?? UNKNOWN_BASE, start, whole: sha256 }
+      // Units that each rewrite a file with more at its end look the same, so the addition cannot safely be repeated.
+      if (areBothAppended(growth, growth))
+        clashes.push(`several units added the same to ${name}, which has it only once`)
+    }
+    return clashes
+  }
+
   #isSettled({ entry, unit }: Result): boolean {
     return this.#kept.has(entry.name) || (!this.#options.force && this.#tree.isPast(entry.name, unit))
   }
@@ -194,6 +212,9 @@ export class Merge {
     if (stats.isDirectory() !== (type === 'directory')) this.#obstructed.push(listed)
     if (stats.isDirectory() || type === 'directory') return undefined
     const local = await this.destination.inspect(name, entry.base)
+    const repository = repositoryOf(name)
+    if (repository !== undefined && local?.digest !== digestOf(entry))
+      this.#divertIfInUse({ kind: 'directory', root: repository })
     if (!local || this.#options.force) return local
     const state = this.#stateOf(local, listed, digestOf(entry) ?? UNKNOWN_RESULT)
     if (decide(state) !== 'conflict') return local
@@ -201,7 +222,7 @@ export class Merge {
     if (origin === 'sibling') this.#taken.add(name)
     else if (!this.conflicts.has(name)) this.conflicts.set(name, { origin, local, unit })
     const isNew = origin === 'parallel' && this.#unitGroups.hasCreated(unit, parentOf(name))
-    const root = repositoryOf(name) ?? (isNew ? parentOf(name) : undefined)
+    const root = repository ?? (isNew ? parentOf(name) : undefined)
     if (root !== undefined) this.diverted.add({ kind: 'directory', root })
     return local
   }
@@ -221,7 +242,8 @@ export class Merge {
 
   async #planDatabase(main: string, results: ReadonlyMap<string, Result>): Promise<void> {
     const names = partsOfDatabase(main)
-    if (!names.slice(1).some((name) => results.has(name) || this.destination.statsOf(name))) return
+    const hasLogs = names.slice(1).some((name) => results.has(name) || this.destination.statsOf(name))
+    if (!hasLogs && !this.#tree.isInUse({ kind: 'database', root: main })) return
     const mainFile =
       this.destination.statsOf(main) && (await this.destination.inspect(main, results.get(main)?.entry.base))
     if (!mainFile?.isDatabase) return
@@ -243,7 +265,12 @@ export class Merge {
     }
     // Not even force puts a log beside another main file than its own.
     const action = this.#options.force && (!isUnlisted || isAsSent) ? 'take' : decideAsOne(parts)
-    if (action === 'take') {
+    const isChanged = action !== 'keep' && parts.some(({ ours, theirs }) => ours !== theirs)
+    if (this.#tree.isInUse({ kind: 'database', root: main })) {
+      if (!isChanged) for (const name of names) this.#kept.add(name)
+      else if (results.get(main)?.entry.type === 'deleted') this.undeleted.add(main)
+      if (isChanged) this.#divertIfInUse({ kind: 'database', root: main })
+    } else if (action === 'take') {
       for (const { name } of logs) this.conflicts.delete(name)
       for (const name of rewritten) this.#rewrittenLogs.add(name)
       this.#oldLogs.set(main, logs)
@@ -253,6 +280,12 @@ export class Merge {
       this.diverted.add({ kind: 'database', root: main })
       if (results.get(main)?.entry.type === 'deleted') this.undeleted.add(main)
     }
+  }
+
+  #divertIfInUse(group: Group): void {
+    if (this.inUse.has(group.root) || !this.#tree.isInUse(group)) return
+    this.inUse.add(group.root)
+    this.diverted.add(group)
   }
 
   #stateOf(local: LocalFile | undefined, { entry, unit }: Result, theirs: string | undefined): PathState {

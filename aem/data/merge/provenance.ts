@@ -1,7 +1,9 @@
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
 import { earlierJobFor, EARLIER_JOBS_MAX, submittedIdOf } from '../../protocol/index.ts'
 import { ENTRIES_COUNT_MAX, TimeSlice } from '../folders/index.ts'
-import { Destination, identityOf, type Journal, type JournalRecord } from '../results/index.ts'
+import { Destination, identityOf, ignoringErrors, isEmpty, type Journal, type JournalRecord } from '../results/index.ts'
 
 /**
  * A job that starts from earlier jobs gets what they left, plus the user's own edits. Only the user's journal can tell those
@@ -20,6 +22,11 @@ export const provenanceShape = shape.record({
   results: shape.list(shape.record({ name, digest: shape.text(4_100) }), ENTRIES_COUNT_MAX),
   /** The paths that the user has changed or deleted since fetching them from a later job of `stage.results`. */
   edited: shape.list(shape.record({ name, job: shape.text(64) }), ENTRIES_COUNT_MAX),
+  /**
+   * The paths that the snapshot lacks through no edit of the user's, with all that is below them. The user has deleted any other
+   * file that a job in `readTimes` got and the snapshot lacks. Absent if that is unknown.
+   */
+  absent: shape.optional(shape.list(name, ENTRIES_COUNT_MAX)),
 })
 
 export type Provenance = ShapeOf<typeof provenanceShape>
@@ -48,11 +55,14 @@ export async function provenanceOf(
   const open = new Set(contested)
   const results: Provenance['results'][number][] = []
   const edited: Provenance['edited'][number][] = []
+  const absent = new Set([...unmergedRuns].flatMap((job) => journal.outsideInputsOf(job)))
   const slice = new TimeSlice()
   for (const record of records) {
     if (slice.isOver) await slice.next()
     const [path, job] = [record.name.replace(/\/$/, ''), submittedIdOf(record.job)]
     const stats = folder.statsOf(path)
+    // As in a fetch, deleting a result only makes room for the next.
+    if (!stats && (record.isGenerated || record.isRemoved)) absent.add(path)
     const isLeftOut = stats ? !sent.has(path) : record.isLeftOut === true
     // The worker compares the contents, so a file that looks untouched need not be read here.
     const looksUntouched = stats?.isFile() === true && record.identity === identityOf(stats)
@@ -65,7 +75,25 @@ export async function provenanceOf(
     const atMs = journal.readTimeOf(job)
     return atMs === undefined ? [] : { job, atMs }
   })
-  return { merged, readTimes, open: [...open], results, edited }
+  const provenance = { merged, readTimes, open: [...open], results, edited }
+  if (!readTimes.some(({ job }) => unmergedRuns.has(job))) return provenance
+  for (const path of await listUnsent(journal.directory, sent)) absent.add(path)
+  return absent.size > ENTRIES_COUNT_MAX ? provenance : { ...provenance, absent: [...absent] }
+}
+
+/** Lists the highest paths in a folder that stay behind, apart from empty directories. */
+async function listUnsent(root: string, sent: ReadonlySet<string>): Promise<string[]> {
+  const [directories, unsent, slice] = [[''], [] as string[], new TimeSlice()]
+  for (const above of directories) {
+    for (const entry of ignoringErrors(() => readdirSync(join(root, above), { withFileTypes: true })) ?? []) {
+      const path = above + entry.name
+      if (sent.has(path)) {
+        if (entry.isDirectory()) directories.push(`${path}/`)
+      } else if (!entry.isDirectory() || !ignoringErrors(() => isEmpty(join(root, path)))) unsent.push(path)
+    }
+    if (slice.isOver) await slice.next()
+  }
+  return unsent
 }
 
 /** Returns whether a path still has what a job put there. */

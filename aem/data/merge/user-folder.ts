@@ -1,7 +1,7 @@
 import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
-import { isWithin } from '../disk/index.ts'
+import { jobNumberOf, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
+import { allWrittenPaths, isWithin, mainFileOf } from '../disk/index.ts'
 import { parentOf } from '../folders/index.ts'
 import { repositoryOf, type Repository } from '../folders/scan/index.ts'
 import {
@@ -21,6 +21,7 @@ import {
   type ResultUnit,
   type Upload,
 } from '../results/index.ts'
+import { partsOfDatabase, type Group } from './groups.ts'
 import type { Result, Tree } from './merge.ts'
 import type { Origin } from './rules.ts'
 
@@ -32,7 +33,7 @@ export interface FetchedJob {
   /** The jobs whose results it started from. */
   readonly after: readonly JobId[]
   /** What was known when its folder was sent. A job without a folder counts as sent after everything that is here. */
-  readonly upload: Pick<Upload, 'knownUntil' | 'readAtMs'>
+  readonly upload: Pick<Upload, 'knownUntil' | 'readAtMs' | 'undone'>
   /** Returns whether a file that the job started with was in this directory at that time. */
   readonly wasSentFromHere?: ((name: string) => boolean) | undefined
   /** Returns whether it is a rerun of a job. A rerun of a stored folder has no upload of its own. */
@@ -46,7 +47,7 @@ export interface FetchedJob {
 }
 
 interface UserFolderOptions {
-  readonly displacedFiles: Pick<DisplacedFiles, 'keep'>
+  readonly displacedFiles: Pick<DisplacedFiles, 'keep' | 'directory'>
   /** Returns the suffix for a job's version of a file. */
   readonly suffixOf: (job: JobId) => string
 }
@@ -66,6 +67,8 @@ export class UserFolder implements Tree {
   readonly kept: KeptFile[] = []
   /** The files whose previous versions are in `DisplacedFiles`, apart from results that were merely updated. */
   readonly displaced: string[] = []
+  /** The results of earlier runs that a successful rerun started without. */
+  readonly outdated = new Set<string>()
   readonly #journal: Journal
   readonly #job: FetchedJob
   readonly #entries: readonly ListedEntry[]
@@ -79,9 +82,13 @@ export class UserFolder implements Tree {
   readonly #hasUnfetchedFiles: boolean
   /** The digests of the results that are here. */
   readonly #arrived = new Set<string>()
+  /** The results that have their own names. */
+  readonly #settled = new Set<string>()
   #byName: ReadonlyMap<string, ResultEntry> | undefined
   #repository: Repository | undefined
   #lastWriteMs = 0
+  /** The files in this folder that are open for writing. */
+  #open: readonly string[] | undefined
 
   constructor(journal: Journal, job: FetchedJob, entries: readonly ListedEntry[], options: UserFolderOptions) {
     this.#journal = journal
@@ -114,15 +121,21 @@ export class UserFolder implements Tree {
     if (this.#isFromOtherElement(known)) return 'sibling'
     const { updates, upload, repeats } = this.#job
     if (!updates) return 'user'
-    if (this.#isFromPredecessor(known)) return 'superseded'
+    if (this.#isFromPredecessor(known) || repeats?.(known.job)) return 'superseded'
     if (this.#isFromEarlierAttempt(known)) return 'unseen'
-    if (known.atMs > upload.knownUntil && !repeats?.(known.job)) return 'parallel'
+    if (known.atMs > upload.knownUntil) return 'parallel'
     // A file that a job has only updated is still the user's, such as a credential that stayed behind this time.
     return known.isGenerated ? 'unseen' : 'user'
   }
 
   looksAsSent({ stats }: LocalFile): boolean {
     return stats.mtimeMs <= this.#job.upload.readAtMs
+  }
+
+  isInUse({ kind, root }: Group): boolean {
+    const prefix = join(this.#journal.directory, '/')
+    this.#open ??= allWrittenPaths().flatMap((path) => (path.startsWith(prefix) ? path.slice(prefix.length) : []))
+    return this.#open.some((name) => (kind === 'database' ? mainFileOf(name) === root : isWithin(name, root)))
   }
 
   async hasCopy({ name, digest }: LocalFile): Promise<boolean> {
@@ -134,6 +147,7 @@ export class UserFolder implements Tree {
 
   record(name: string, digest: string, { entry, unit }: Result, previous: LocalFile | undefined): void {
     this.#arrived.add(digest)
+    if (name === entry.name) this.#settled.add(name)
     const known = this.#journal.recordOf(name)
     if (known?.digest === digest && (known.isSetAside || this.#isFromSuccessor(known))) return
     const stats = lstatSync(join(this.#journal.directory, name))
@@ -149,6 +163,7 @@ export class UserFolder implements Tree {
       job: this.#job.id,
       unit: unit.unitId,
       identity: identityOf(stats),
+      before: !previous || (isGenerated && !entry.base) ? 'absent' : this.#versionSent(previous, digest, known),
       ...(isGenerated && { isGenerated }),
       ...(!unit.hasExited && { isProvisional: true, ...(entry.base && { wasInput: true }) }),
       ...(isConflict && { conflictsWith: entry.name }),
@@ -181,6 +196,22 @@ export class UserFolder implements Tree {
     for (const part of parts) move(part.name.slice(name.length), {})
   }
 
+  /** Removes the copies that earlier conflicts left, now that the results have their own names. An edited one stays, with its group. */
+  async removeCopies(destination: Destination): Promise<void> {
+    const copies = this.#journal.fileRecords().filter((known) => known.conflictsWith && this.#isOwn(known))
+    for (const [main, parts] of Map.groupBy(copies, ({ name }) => mainFileOf(name))) {
+      if (!parts.some(({ conflictsWith }) => this.#settled.has(conflictsWith!))) continue
+      const found = partsOfDatabase(main).filter((name) => destination.statsOf(name))
+      const locals = await Promise.all(found.map((name) => destination.inspect(name)))
+      const isUntouched = (local: LocalFile | undefined): boolean =>
+        parts.some(({ name, digest }) => name === local?.name && digest === local.digest)
+      if (found.length === 0 || !locals.every(isUntouched)) continue
+      for (const name of found) destination.unlink(name)
+      for (let above = parentOf(main); above.includes(this.#options.suffixOf(this.#job.id)); above = parentOf(above))
+        destination.removeIfEmpty(above)
+    }
+  }
+
   /** Returns the job that wrote a file, if it is a result. */
   writerOf(name: string): JobId | undefined {
     return this.#journal.recordOf(name)?.job
@@ -204,11 +235,19 @@ export class UserFolder implements Tree {
     }
   }
 
-  /** Lists what was fetched while the job ran, and is in none of its final lists. The job created it, and removed it again. */
-  async listVanished(destination: Destination): Promise<Result[]> {
+  /**
+   * Lists what was fetched while the job ran, and is in none of its final lists: the job created it, and removed it again.
+   * After a success, that includes what a rerun started without and did not create again.
+   */
+  async listVanished(destination: Destination, hasSucceeded = false): Promise<Result[]> {
+    const undone = (hasSucceeded ? (this.#job.upload.undone ?? []) : [])
+      .flatMap((name) => this.#journal.recordOf(name) ?? [])
+      // A file that is named after its run, such as `slurm-123.out`, has no successor.
+      .filter(({ job, name }) => this.#job.repeats?.(job) && !name.includes(String(jobNumberOf(submittedIdOf(job)))))
+    for (const { name } of undone) this.outdated.add(name)
     const caches = this.#entries.filter(({ entry }) => entry.type === 'cache')
     const vanished: Result[] = []
-    for (const known of this.#provisionalRecords()) {
+    for (const known of [...this.#provisionalRecords(), ...undone]) {
       const name = known.name.replace(/\/$/, '')
       if (known.wasInput || this.#entryAt(name) || caches.some(({ entry }) => isWithin(name, entry.name))) continue
       const local = destination.statsOf(name) && (await destination.inspect(name))
@@ -222,7 +261,10 @@ export class UserFolder implements Tree {
   markFetched(removed: Iterable<string>): void {
     const { id: job, after, upload } = this.#job
     for (const { isProvisional: _isProvisional, ...known } of this.#provisionalRecords()) this.#journal.add(known)
-    for (const name of removed) this.#journal.add({ name, job, isRemoved: true })
+    for (const name of removed) {
+      const wasInput = this.#entryAt(name)?.base !== undefined && mainFileOf(name) === name
+      this.#journal.add({ name, job, isRemoved: true, ...(wasInput && { wasInput }) })
+    }
     for (const { entry } of this.#entries)
       if (entry.type === 'link' && !staysInside(entry) && !this.#journal.recordOf(entry.name))
         this.#journal.add({ name: entry.name, job, isLeftOut: true })
@@ -235,12 +277,22 @@ export class UserFolder implements Tree {
     this.#journal.recordPartialFetch(this.#job.id, this.#job.upload.readAtMs, this.#lastWriteMs)
   }
 
+  /** Returns where the contents are that the job got, given the file that its result has replaced. */
+  #versionSent(previous: LocalFile, digest: string, known: JournalRecord | undefined): JournalRecord['before'] {
+    const { directory } = this.#options.displacedFiles
+    if (!previous.isBase) return known?.digest === previous.digest && this.#isReplaced(known) ? known.before : undefined
+    if (previous.digest === digest) return 'same'
+    return directory === undefined ? undefined : { path: join(directory, previous.name) }
+  }
+
+  /** Returns whether a result is from this job, or from a run that it repeats. */
+  #isReplaced(known: JournalRecord): boolean {
+    const isRepeated = Boolean(this.#job.repeats?.(known.job)) && !this.#isFromOtherElement(known)
+    return isRepeated || this.#isOwn(known) || this.#isFromEarlierAttempt(known)
+  }
+
   #provisionalRecords(): JournalRecord[] {
-    const isRepeated = (known: JournalRecord): boolean =>
-      Boolean(this.#job.repeats?.(known.job)) && !this.#isFromOtherElement(known)
-    return this.#journal
-      .provisionalRecords()
-      .filter((known) => this.#isOwn(known) || this.#isFromEarlierAttempt(known) || isRepeated(known))
+    return this.#journal.provisionalRecords().filter((known) => this.#isReplaced(known))
   }
 
   #entryAt(name: string): ResultEntry | undefined {

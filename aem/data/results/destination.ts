@@ -6,7 +6,7 @@ import { BoundedMap, RoostError } from '../../../overlay/index.ts'
 import { isSafeName, isWithin } from '../disk/index.ts'
 import type { Base, FileEntry, LinkEntry } from './entries.ts'
 import { ignoringErrors } from './journal-file.ts'
-import { inspectFile, linkDigest, type LocalFile } from './local-file.ts'
+import { hashStart, inspectFile, linkDigest, type LocalFile } from './local-file.ts'
 
 /** Results are always readable by their owner, and never writable by everyone. */
 const safeMode = (mode: number): number => (mode & 0o775) | 0o400
@@ -55,12 +55,18 @@ export interface Placement {
   readonly outcome: 'written' | 'unchanged' | 'refused'
 }
 
-/** Receives a file's contents. Errors are held back until `commit`, so that the stream can go on to the next file. */
+/** Receives a file's contents. Errors are held back until `finish`, so that the stream can go on to the next file. */
 export interface IncomingFile {
   write(chunk: Uint8Array): void
-  commit(): Promise<Placement>
-  /** Removes the temporary file, if it is still there. */
+  /** Closes the temporary file, which then waits for `Destination.commit`. */
+  finish(): StagedFile
+  /** Removes the temporary file instead. */
   discard(): void
+}
+
+export interface StagedFile {
+  readonly path: string
+  readonly digest: string
 }
 
 /**
@@ -71,6 +77,7 @@ export class Destination {
   readonly #options: DestinationOptions
   /** The directories that are known to exist, each with its actual name. */
   readonly #directories = new Map<string, string>()
+  readonly #created: string[] = []
   readonly #inspected: BoundedMap<string, { readonly local: LocalFile; readonly base: Base | undefined }>
 
   constructor(root: string, options: DestinationOptions) {
@@ -112,7 +119,7 @@ export class Destination {
     // Unlike a later chmod, this covers the parents, and respects setgid bits and default ACLs.
     const own = umask === undefined ? undefined : process.umask(umask)
     try {
-      fs.mkdirSync(path, { mode, recursive: true })
+      if (fs.mkdirSync(path, { mode, recursive: true }) !== undefined) this.#created.push(path)
     } finally {
       if (own !== undefined) process.umask(own)
     }
@@ -127,36 +134,52 @@ export class Destination {
 
   receive(name: string, entry: FileEntry): IncomingFile {
     const hash = createHash('sha256')
-    let file: { readonly path: string; readonly fd: number } | undefined
+    let [path, fd] = [undefined, undefined] as [string | undefined, number | undefined]
     let failure: unknown
-    let isMoved = false
-    const open = (): NonNullable<typeof file> => {
-      const path = this.#temporaryFor(name)
-      return { path, fd: fs.openSync(path, 'wx', 0o600) }
+    const open = (): number => (fd ??= fs.openSync((path = this.#temporaryFor(name)), 'wx', 0o600))
+    const close = (): void => {
+      const closing = fd
+      fd = undefined
+      if (closing !== undefined) fs.closeSync(closing)
     }
     return {
       write: (chunk) => {
         try {
-          if (failure === undefined) fs.writeFileSync((file ??= open()).fd, chunk)
+          if (failure === undefined) fs.writeFileSync(open(), chunk)
           hash.update(chunk)
         } catch (thrown) {
           failure = thrown
         }
       },
-      commit: async () => {
+      finish: () => {
         if (failure !== undefined) throw failure
-        file ??= open()
-        this.#setAttributes(file.fd, entry)
-        const placement = await this.#place(name, entry, hash.digest('hex'), file.path)
-        isMoved = placement.outcome === 'written'
-        return placement
+        this.#setAttributes(open(), entry)
+        close()
+        return { path: path!, digest: hash.digest('hex') }
       },
       discard: () => {
-        if (file === undefined) return
-        if (!isMoved) fs.rmSync(file.path, { force: true })
-        fs.closeSync(file.fd)
+        if (path !== undefined) fs.rmSync(path, { force: true })
+        close()
       },
     }
+  }
+
+  /** Gives a file that has arrived its name, or removes it. */
+  async commit(name: string, entry: FileEntry, { path, digest }: StagedFile): Promise<Placement> {
+    let placement: Placement | undefined
+    try {
+      placement = await this.#place(name, entry, digest, path)
+      return placement
+    } finally {
+      if (placement?.outcome !== 'written') fs.rmSync(path, { force: true })
+    }
+  }
+
+  /** Removes the links that were created under free names, and the new directories that are then empty. */
+  removeCreated(): void {
+    for (const path of this.#created.splice(0).reverse())
+      ignoringErrors(() => (fs.lstatSync(path).isSymbolicLink() ? fs.unlinkSync(path) : fs.rmdirSync(path)))
+    this.#directories.clear()
   }
 
   /** Creates a link. Its target is not checked; see `staysInside`. */
@@ -232,9 +255,9 @@ export class Destination {
         else if (local) policy.displace?.(local, entry)
         if (ownMode && (ownMode & 0o777) !== entry.mode) this.#setAttributes(temporary, entry, ownMode)
         fs.renameSync(temporary, path)
+        if (!local && entry.type === 'link') this.#created.push(path)
         this.#inspected.delete(name)
         policy.record?.(name, digest, entry, local)
-        if (local) await this.#removeCopy(name, digest)
       }
       return { name, outcome: 'written' }
     }
@@ -243,12 +266,6 @@ export class Destination {
 
   #setAttributes(file: string | number, entry: FileEntry, mode = entry.mode): void {
     setAttributes(file, mode, this.#options.policy.timeOf?.(entry) ?? Math.min(entry.mtimeMs, Date.now()))
-  }
-
-  /** Removes the copy that an earlier conflict left, now that the same contents have their own name. */
-  async #removeCopy(name: string, digest: string): Promise<void> {
-    const [, copy] = this.#candidates(name)
-    if (copy !== undefined && (await this.inspect(copy))?.digest === digest) this.unlink(copy)
   }
 
   /** Yields the name itself and then its alternatives, after creating their directory. */
@@ -279,6 +296,14 @@ export class Destination {
 
   #temporaryFor(name: string): string {
     return join(this.root, this.#parentOf(name), partNameFor(randomUUID()))
+  }
+
+  /** Names the contents of as much of a file as `base` has, in the way that `base` does if they are the same. */
+  async startOf(name: string, base: Base): Promise<string | undefined> {
+    if (!this.statsOf(name)?.isFile()) return undefined
+    await using file = await fs.promises.open(join(this.root, name))
+    const { digest, hasBase } = await hashStart(file.fd, base.bytes, base)
+    return hasBase ? base.content : digest
   }
 
   /** Describes a local entry, and compares it with `base`. */

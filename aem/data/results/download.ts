@@ -1,8 +1,16 @@
+import { rmSync } from 'node:fs'
 import { posix } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { diskError, isSafeName } from '../disk/index.ts'
 import { TimeSlice } from '../folders/index.ts'
-import { staysInside, withSuffix, type Destination, type Placement } from './destination.ts'
+import {
+  staysInside,
+  withSuffix,
+  type Destination,
+  type IncomingFile,
+  type Placement,
+  type StagedFile,
+} from './destination.ts'
 import type { FileEntry, LinkEntry } from './entries.ts'
 import { FileDecoder } from './frames.ts'
 import {
@@ -40,7 +48,8 @@ export interface Download {
 
 /**
  * Writes listed results to a directory. It transfers only the files that are not there yet, and carries on after a
- * failure. If units wrote different contents under one name, the first unit keeps the name and the others get a suffix.
+ * failure. No file takes its name before all have arrived, so a full disk changes nothing, and throws `DISK_FULL`.
+ * If units wrote different contents under one name, the first unit keeps the name and the others get a suffix.
  */
 export async function download(
   source: ResultSource,
@@ -64,6 +73,9 @@ class Downloader implements Download {
   /** The digests of the contents that have been seen under each name. */
   readonly #versions = new Map<string, Set<string>>()
   readonly #missing: Target<FileEntry>[] = []
+  /** What has arrived, and waits for its name. */
+  readonly #arrived: { readonly target: Target; readonly file?: StagedFile }[] = []
+  #diskFull: RoostError | undefined
   #totalBytes = 0
   #doneBytes = 0
 
@@ -81,6 +93,23 @@ class Downloader implements Download {
     }
     const groups = Map.groupBy(this.#missing, ({ replica, unit }) => `${replica} ${unit.node}`)
     await inBatches(groups.values(), FILES_PER_REQUEST_MAX, (batch) => this.#fetch(batch))
+    const diskFull = this.#diskFull
+    for (const { target, file } of this.#arrived) {
+      if (!diskFull) await this.#commit(target, file).catch((thrown: unknown) => this.#fail(target, writeError(thrown)))
+      else if (file) rmSync(file.path, { force: true })
+      if (slice.isOver) await slice.next()
+    }
+    this.#arrived.length = 0
+    if (!diskFull) return
+    this.#destination.removeCreated()
+    throw new RoostError(
+      'DISK_FULL',
+      `nothing was fetched, because ${this.#destination.root} has no room for the results`,
+      {
+        cause: diskFull,
+        hint: 'free some space and repeat `roost get`, or choose another directory with --to',
+      },
+    )
   }
 
   /** Handles an entry that needs no transfer, or adds it to the missing files. */
@@ -102,7 +131,10 @@ class Downloader implements Download {
       this.skipped.push({ ...listed, reason: `the link points outside the job's directory, to ${entry.target}` })
     else if (entry.type === 'link') {
       const target = this.#targetOf({ ...listed, entry }, name, linkDigest(entry.target))
-      if (target) this.placed.push({ ...target, placement: await this.#destination.link(target.name, entry) })
+      if (!target) return
+      // A new link takes its name at once, so that no result below that name becomes a directory there.
+      if (this.#destination.statsOf(target.name)) this.#arrived.push({ target })
+      else await this.#commit(target)
     }
   }
 
@@ -145,11 +177,13 @@ class Downloader implements Download {
   }
 
   async #fetch(batch: readonly [Target<FileEntry>, ...Target<FileEntry>[]]): Promise<void> {
+    if (this.#diskFull) return
     const [{ replica, unit }] = batch
     const files = batch.map((one) => ({ unitId: one.unit.unitId, name: one.entry.name, bytes: one.entry.bytes }))
     const decoder = new FileDecoder(this.#source.read({ node: unit.node, replica, files }))
     let broken: RoostError | undefined
     for (const target of batch) {
+      if (this.#diskFull) break
       if (!broken) await this.#receive(decoder, target).catch((thrown: unknown) => (broken = asRoostError(thrown)))
       if (broken) this.#fail(target, broken)
     }
@@ -159,23 +193,39 @@ class Downloader implements Download {
   /** Receives one file. Throws only if the stream is broken. */
   async #receive(decoder: FileDecoder, target: Target<FileEntry>): Promise<void> {
     const file = this.#destination.receive(target.name, target.entry)
+    let hasArrived = false
     try {
       const failure = await decoder.next(target.entry.bytes, (chunk) => {
         file.write(chunk)
         this.#options.onProgress?.((this.#doneBytes += chunk.length), this.#totalBytes)
       })
       if (failure !== undefined) this.#fail(target, new RoostError('TRANSFER_FAILED', failure, { hint: RETRY_HINT }))
-      else
-        await file.commit().then(
-          (placement) => this.placed.push({ ...target, placement }),
-          (thrown: unknown) => this.#fail(target, writeError(thrown)),
-        )
+      else hasArrived = this.#finish(target, file)
     } finally {
-      file.discard()
+      if (!hasArrived) file.discard()
     }
   }
 
+  #finish(target: Target, file: IncomingFile): boolean {
+    try {
+      this.#arrived.push({ target, file: file.finish() })
+      return true
+    } catch (thrown) {
+      this.#fail(target, writeError(thrown))
+      return false
+    }
+  }
+
+  async #commit(target: Target, file?: StagedFile): Promise<void> {
+    const { name, entry } = target
+    const placement = await (entry.type === 'link'
+      ? this.#destination.link(name, entry)
+      : this.#destination.commit(name, entry, file!))
+    this.placed.push({ ...target, placement })
+  }
+
   #fail(listed: ListedEntry, error: RoostError): void {
+    if (error.code === 'DISK_FULL') this.#diskFull ??= error
     this.skipped.push({ ...listed, reason: error.message, error })
   }
 }

@@ -25,7 +25,15 @@ export { lockForFetch } from './fetch-lock.ts'
 export { FilePrefix } from './file-prefix.ts'
 export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'
 export { Journal, uploadOf } from './journal.ts'
-export { directoryIdentityOf, hasLostData, identityOf, type JournalRecord, type Upload } from './journal-file.ts'
+export {
+  directoryIdentityOf,
+  hasLostData,
+  identityOf,
+  ignoringErrors,
+  isEmpty,
+  type JournalRecord,
+  type Upload,
+} from './journal-file.ts'
 export { digestOf, hashStart, isTornCopy, linkDigest, type LocalFile } from './local-file.ts'
 export {
   cachesIn,

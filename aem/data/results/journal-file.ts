@@ -2,6 +2,7 @@ import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
 import type { JobId, UnitId } from '../../protocol/index.ts'
 import { parentOf } from '../folders/index.ts'
 import type { Head } from '../folders/scan/index.ts'
@@ -11,6 +12,10 @@ const NAMES_COUNT_MAX = 400
 /** How many records a journal keeps when it is compacted, newest first. */
 const RECORDS_COUNT_MAX = 500_000
 const UNSAVED_COUNT_MAX = 200
+/** What each line starts and ends with. */
+const [RECORD_START, RECORD_END] = ['{"name":', /"atMs":\d+\}$/]
+/** About the most that a record takes. */
+const RECORD_BYTES = 512
 
 /**
  * A fetched file or link, or a directory if the name ends with a slash. A job whose results were all fetched has a
@@ -31,7 +36,9 @@ export interface JournalRecord {
   readonly isGenerated?: boolean
   /** Set if the unit that wrote the file was still running, and so may have changed or removed it since. */
   readonly isProvisional?: boolean
-  /** Set for a provisional file that the unit did not create. */
+  /** What the job got under this name: nothing, these contents, or those of a displaced file. Absent if that is lost. */
+  readonly before?: 'absent' | 'same' | { readonly path: string } | undefined
+  /** Set for a provisional or deleted file that the unit did not create. */
   readonly wasInput?: boolean
   /** Set for a link that was not fetched, because it leads out of the folder. */
   readonly isLeftOut?: boolean
@@ -48,6 +55,8 @@ export interface JournalRecord {
   readonly upload?: Upload
   /** When the directory was read for a job. */
   readonly readAtMs?: number
+  /** The inputs that a job got from elsewhere. */
+  readonly outside?: readonly string[] | undefined
   /** The modification time of a job's newest result. */
   readonly lastWriteMs?: number
 }
@@ -61,6 +70,8 @@ export interface Upload {
   readonly identity?: string | undefined
   /** The inputs that came from elsewhere, and so are in the snapshot but not in the directory. */
   readonly outside?: readonly string[] | undefined
+  /** The files and directories that stayed behind because the job repeats the run that created them. */
+  readonly undone?: readonly string[] | undefined
   /** What Git had checked out. */
   readonly head?: Head | undefined
 }
@@ -68,7 +79,7 @@ export interface Upload {
 /**
  * The records of one directory, in an append-only file outside it. The file is named after the directory's path, and has
  * a hard link named after its inode, by which a moved directory finds it. If it is lost or cannot be written, results
- * count as the user's own files, which are never replaced, so its errors are ignored.
+ * count as the user's own files, which are never replaced. Reading a damaged one throws `STORE_FAILED`.
  */
 export class JournalFile {
   readonly records = new Map<string, JournalRecord>()
@@ -104,6 +115,20 @@ export class JournalFile {
     this.#apply(record)
     this.#unsaved.push(record)
     if (this.#unsaved.length >= UNSAVED_COUNT_MAX) this.save()
+  }
+
+  /** Throws `DISK_FULL` if there is no room for this many records. Without them, a file from a running job would pass for an edit. */
+  requireRoom(count: number): void {
+    const disk = ignoringErrors(() => fs.statfsSync(this.#stateDir!))
+    if (!disk?.blocks || (process.getuid?.() === 0 ? disk.bfree : disk.bavail) * disk.bsize > count * RECORD_BYTES)
+      return
+    throw new RoostError(
+      'DISK_FULL',
+      `nothing was fetched, because ${this.#stateDir} has no room to record the results`,
+      {
+        hint: 'free some space there, and repeat `roost get`',
+      },
+    )
   }
 
   save(): void {
@@ -178,11 +203,34 @@ function inodeOf(path: string | undefined): number | undefined {
 }
 
 function readRecords(file: string | undefined): JournalRecord[] {
-  return readLines(file).flatMap((line) => parseRecord(line) ?? [])
+  return readLines(file).flatMap((line) => {
+    const record = parseRecord(line)
+    if (!record && !isTorn(line)) throw unusable(file!, 'is damaged')
+    return record ?? []
+  })
+}
+
+/** Recognises what a crash leaves of an append: its start, and perhaps zeros in place of the rest. */
+function isTorn(line: string): boolean {
+  const start = line.replaceAll('\0', '')
+  return RECORD_START.startsWith(start) || (start.startsWith(RECORD_START) && !RECORD_END.test(start))
+}
+
+function unusable(file: string, problem: string, cause?: unknown): RoostError {
+  return new RoostError('STORE_FAILED', `the record of the results in this folder, ${file}, ${problem}`, {
+    cause,
+    hint: `empty it with \`: >${file}\` and try again; earlier results then count as your own files`,
+  })
 }
 
 function readLines(file: string | undefined): string[] {
-  return file === undefined ? [] : (ignoringErrors(() => fs.readFileSync(file, 'utf8').split('\n')) ?? [])
+  try {
+    return inodeOf(file) === undefined ? [] : fs.readFileSync(file!, 'utf8').split('\n')
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException
+    if (code === 'ENOENT') return []
+    throw unusable(file!, `cannot be read (${code})`, cause)
+  }
 }
 
 function parseRecord(line: string): JournalRecord | undefined {
@@ -195,8 +243,10 @@ function linesOf(records: readonly JournalRecord[]): string {
   return records.map((record) => `\n${JSON.stringify(record)}`).join('')
 }
 
-function isEmpty(directory: string): boolean {
-  return !fs.existsSync(directory) || fs.readdirSync(directory).length === 0
+export function isEmpty(directory: string): boolean {
+  if (!fs.existsSync(directory)) return true
+  using listing = fs.opendirSync(directory)
+  return listing.readSync() === null
 }
 
 function makeRoom(directory: string): void {

@@ -138,14 +138,18 @@ export class Journal implements EarlierResults {
   }
 
   /** Notes when the directory was read for a job, whose successors know it only by its id. */
-  recordReadTime(job: JobId, readAtMs: number): void {
+  recordReadTime(job: JobId, { readAtMs, outside }: Pick<Upload, 'readAtMs' | 'outside'>): void {
     if (this.readTimeOf(job) === readAtMs) return
-    this.add({ name: `/${job}.read`, job, readAtMs })
+    this.add({ name: `/${job}.read`, job, readAtMs, outside })
     this.save()
   }
 
   readTimeOf(job: JobId): number | undefined {
     return this.#own.records.get(`/${job}.read`)?.readAtMs
+  }
+
+  outsideInputsOf(job: JobId): readonly string[] {
+    return this.#own.records.get(`/${job}.read`)?.outside ?? []
   }
 
   /** Returns the upload of a snapshot from this directory, under whatever name it had then. */
@@ -155,6 +159,10 @@ export class Journal implements EarlierResults {
 
   add(record: Omit<JournalRecord, 'atMs'>): void {
     this.#own.add({ ...record, atMs: Math.max(Date.now(), this.#latestMs + 1) })
+  }
+
+  requireRoom(count: number): void {
+    this.#own.requireRoom(count)
   }
 
   save(): void {

@@ -74,5 +74,6 @@ export function digestOf(entry: ResultEntry): string | undefined {
 /** Returns whether a local file has the time of a result but is shorter. A power cut soon after a download leaves that. */
 export function isTornCopy({ stats }: LocalFile, entry: ResultEntry): boolean {
   if (entry.type !== 'file' || !stats.isFile() || stats.size >= entry.bytes) return false
-  return Math.abs(stats.mtimeMs - entry.mtimeMs) < MTIME_TOLERANCE_MS
+  // A download sets the time. An edit that merely happened at the same moment has it as its change time too.
+  return stats.ctimeMs !== stats.mtimeMs && Math.abs(stats.mtimeMs - entry.mtimeMs) < MTIME_TOLERANCE_MS
 }

@@ -1,4 +1,5 @@
-import { constants, lstatSync, readdirSync, readlinkSync, realpathSync, type Stats } from 'node:fs'
+import { realpathSync, type Stats } from 'node:fs'
+import { writtenBy } from '../../data/disk/index.ts'
 import { UnitDirectory } from '../unit-directory.ts'
 import { CLOCK_TICK_MS } from '../results/index.ts'
 
@@ -32,22 +33,5 @@ export class OpenFiles {
     const paths = this.#paths
     const roots = isTemporary ? this.#tmpRoots : this.#roots
     return paths ? roots.some((root) => paths.has(`${root}/${name}`)) : Date.now() - ctimeMs < QUIET_MS
-  }
-}
-
-/** Lists the paths that a process has open for writing. It follows no link, which could lead into a stalled mount. */
-function writtenBy(pid: number): string[] {
-  const directory = `/proc/${pid}/fd`
-  return unlessClosed(() => readdirSync(directory)).flatMap((fd) => {
-    const link = `${directory}/${fd}`
-    return unlessClosed(() => (lstatSync(link).mode & constants.S_IWUSR ? [readlinkSync(link)] : []))
-  })
-}
-
-function unlessClosed(list: () => string[]): string[] {
-  try {
-    return list()
-  } catch {
-    return []
   }
 }

@@ -164,7 +164,11 @@ async function apply(
   await merge.applyDeletions(listing)
   requireNoParallelWrites(merge, tree)
   warnings.push(
-    [...merge.conflicts.keys()].map((name) => `wrote ${JSON.stringify(name)}, but this job gets your own version`),
+    [...merge.conflicts].map(
+      ([name, { local }]) =>
+        `wrote ${JSON.stringify(name)}, but ${local ? 'this job gets your own version' : 'you have deleted it'}`,
+    ),
+    await merge.listClashes(),
     [...merge.undeleted].map((name) => `deleted ${JSON.stringify(name)}, but this job gets another version`),
   )
   if (!overlay) await edits.add(listing, merge, readAtMs ?? outlines.get(submittedIdOf(jobId))!.submittedAtMs)

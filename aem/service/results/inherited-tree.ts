@@ -2,7 +2,7 @@ import { lstatSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import { parseUnitId, submittedIdOf, type JobId } from '../../protocol/index.ts'
-import { PROVENANCE_NAME, TimeSlice } from '../../data/folders/index.ts'
+import { parentOf, PROVENANCE_NAME, TimeSlice } from '../../data/folders/index.ts'
 import {
   NO_PROVENANCE,
   provenanceShape,
@@ -27,6 +27,7 @@ export class InheritedTree implements Tree {
   readonly #outlines: Outlines
   readonly #merged: ReadonlySet<JobId>
   readonly #open: ReadonlySet<string>
+  readonly #absent: ReadonlySet<string> | undefined
   readonly #results: ReadonlyMap<string, string>
   readonly #edited: ReadonlyMap<string, JobId>
   /** Set for a folder that 0.4 sent. It has no provenance, so only a later time marks a file as an edit. */
@@ -37,7 +38,7 @@ export class InheritedTree implements Tree {
 
   constructor(sandbox: string, jobIds: readonly JobId[], outlines: Outlines, { hasFormerDefaults = false } = {}) {
     const provenance = readProvenance(join(sandbox, PROVENANCE_NAME))
-    const { merged, open, results, edited } = provenance
+    const { merged, open, results, edited, absent } = provenance
     this.#goesByTimes = hasFormerDefaults && provenance === NO_PROVENANCE
     this.readTimes = new Map(provenance.readTimes.map(({ job, atMs }) => [job, atMs]))
     this.#sandbox = sandbox
@@ -48,6 +49,7 @@ export class InheritedTree implements Tree {
     const unmerged = firstUnmerged < 0 ? [] : this.#runs.slice(firstUnmerged)
     this.#merged = new Set(this.#runs.filter((run) => !unmerged.includes(run)))
     this.#open = new Set(open)
+    this.#absent = absent && new Set(absent)
     this.#results = new Map(results.map(({ name, digest }) => [name, digest]))
     this.#edited = new Map(edited.map(({ name, job }) => [name, job]))
   }
@@ -90,10 +92,18 @@ export class InheritedTree implements Tree {
   originOf(name: string, local: LocalFile | undefined, { entry, unit }: Result): Origin {
     const writer = this.writerOf(name, local)
     if (writer) return relationOf(writer, unit, this.#units, this.#outlines)
-    // The file may only have stayed behind. If the user has deleted it, fetching the earlier job reports the conflict.
-    if (!local || this.#results.get(name) === local.digest) return 'superseded'
+    if (!local) return this.#isDeleted(name, unit) ? 'user' : 'superseded'
+    if (this.#results.get(name) === local.digest) return 'superseded'
     const isOlder = entry.type === 'file' && local.stats.mtimeMs <= entry.mtimeMs
     return this.#goesByTimes && isOlder ? 'superseded' : 'user'
+  }
+
+  /** Returns whether the user has deleted a file that an unfetched job got. Otherwise it may only have stayed behind. */
+  #isDeleted(name: string, { unitId }: ResultUnit): boolean {
+    const run = submittedIdOf(unitId)
+    if (!this.#absent || !this.readTimes.has(run) || this.#merged.has(run)) return false
+    for (let path = name; path !== ''; path = parentOf(path)) if (this.#absent.has(path)) return false
+    return true
   }
 
   /** Returns the unit of an earlier job that wrote a file's contents or, without `local`, that deleted it last. */
@@ -106,6 +116,10 @@ export class InheritedTree implements Tree {
 
   looksAsSent(): boolean {
     return true
+  }
+
+  isInUse(): boolean {
+    return false
   }
 
   async hasCopy(): Promise<boolean> {

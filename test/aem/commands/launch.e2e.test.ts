@@ -54,9 +54,12 @@ test('rerun --failed uses a corrected line, and reads secrets again', async () =
 
 test("rerun keeps a batch script's variables, and the last --env overrides them", async () => {
   const project = new Project(owner, { job: '#!/bin/sh\n#SBATCH -t 5\necho $LR >>out\n' })
-  const reruns = ['', '--env LR=2', '--env LR=3', '--env LR=2'].map((option) => `roost rerun @last ${option}`)
-  const outcome = await project.sh(['LR=1 roost submit --wait job', ...reruns].join(' && '))
-  expect(project.read('out'), outcome.stderr).toBe('1\n1\n2\n3\n2\n')
+  const reruns = ['', '--env LR=2', '--env LR=3', '--env LR=2'].map(
+    (option) => `roost rerun @last ${option}; cat out >>seen`,
+  )
+  const outcome = await project.sh(['LR=1 roost submit --wait job; cat out >>seen', ...reruns].join(' && '))
+  expect(project.read('seen'), outcome.stderr).toBe('1\n1\n2\n3\n2\n')
+  expect(outcome.stderr).not.toContain('removed')
 })
 
 test('rerun warns if the active environment is not the one that the job had', async () => {
@@ -496,7 +499,9 @@ test('a Slurm script without directives runs in its folder', async () => {
 test('--fresh names the earlier results that it still sends', async () => {
   const project = new Project(owner, { '.gitignore': 'ignored\n' })
   await project.sh(`roost run ${REMOTE} --here 'touch state ignored'`)
-  expect((await project.sh('roost rerun @last --fresh')).stderr).toContain('that Git does not ignore: state;')
+  expect((await project.sh(`roost run ${REMOTE} --here --fresh true`)).stderr).toContain(
+    'that Git does not ignore: state;',
+  )
 })
 
 test('a Slurm script gets its arguments, its item and the overridden options', async () => {

@@ -25,5 +25,5 @@ test('logs says that an element does not exist, or has not started', async () =>
   await submitDetached(terminal.context, { raw: { run: 'true', array: '1-2', hold: true }, inputs: [] })
   await expect(logs(terminal.context, '@last_0', {})).rejects.toThrow(/^job \w+ has no element 0$/)
   await logs(terminal.context, '@last_1', {})
-  expect(terminal.progress.at(-1)).toMatch(/element 1 has not started: .*held/)
+  expect(terminal.progress.at(-1)).toBe('element 1 has not started: submitted on hold')
 })

@@ -50,6 +50,8 @@ export interface Selection {
   readonly credentials: readonly string[]
   /** Repositories whose tracked files may be among the ignored ones, because Git could not be started. */
   readonly unreadRepositories: readonly string[]
+  /** The results of the runs that the job repeats, which stay behind. A directory has a trailing slash. */
+  readonly undone?: readonly string[] | undefined
   /** Links that are sent although they point out of the folder. */
   readonly outwardLinks: readonly string[]
 }

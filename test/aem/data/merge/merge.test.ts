@@ -475,24 +475,23 @@ test('directories that cannot work without what was left behind are not sent', a
   expect(await carried()).toEqual(['out', 'out/x'])
 })
 
-test('reads the records of earlier releases, and skips damaged ones', async () => {
+test('reads the records of earlier releases, and skips torn ones', async () => {
   const digestOf = (text: string): string => createHash('sha256').update(text).digest('hex')
   folderWith({ '.gitignore': 'out/', 'out/model': 'a' }, root)
   const record = JSON.stringify({ name: 'out/model', digest: digestOf('a'), job: idOf('a'), atMs: 1 })
-  folderWith({ [`results/${digestOf(realpathSync(root))}`]: `\nnull\n{"na\n${record}` }, stateDir)
+  folderWith({ [`results/${digestOf(realpathSync(root))}`]: `\n{"na\n${record}` }, stateDir)
   expect(await carried()).toEqual(['out', 'out/model'])
   await fetch([[file('out/model', 'b')]], { id: 'b', after: ['a'] })
   expect(treeOf(root)).toEqual({ '.gitignore': 'out/', 'out/model': 'b' })
 })
 
-test('a full disk costs only the file that does not fit, whose earlier version stays until the next fetch', async () => {
+test('after a full disk, all earlier versions stay until the next fetch', async () => {
   await fetch([[file('big', 'old')]])
   const results = [[file('big', 'newer'), file('small', 's')]]
   let writesCount = 0
   const fault = failCalls('writeFileSync', 'ENOSPC', () => ++writesCount === 2)
-  const { skipped } = await fetch(results, { id: 'b', after: ['a'] })
-  expect(skipped).toMatchObject([{ entry: { name: 'big' }, error: { code: 'DISK_FULL' } }])
-  expect(treeOf(root)).toEqual({ big: 'old', small: 's' })
+  await expect(fetch(results, { id: 'b', after: ['a'] })).rejects.toMatchObject({ code: 'DISK_FULL' })
+  expect(treeOf(root)).toEqual({ big: 'old' })
   fault.repair()
   await fetch(results, { id: 'b', after: ['a'] })
   expect(treeOf(root)).toEqual({ big: 'newer', small: 's' })

@@ -3,6 +3,10 @@ import { execFileSync } from 'node:child_process'
 import {
   appendFileSync,
   chmodSync,
+  closeSync,
+  openSync,
+  readdirSync,
+  writeFileSync,
   statSync,
   existsSync,
   readFileSync,
@@ -17,6 +21,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { CLOCK_TICK_MS, recordBaseline, Selector } from '../../../../aem/execution/results/index.ts'
 import { UnitDirectory } from '../../../../aem/execution/unit-directory.ts'
+import { failCalls } from '../failing-disk.ts'
 import { folderWith, noise } from '../folders/fixture.ts'
 import { treeOf } from '../results/tree.ts'
 import { Project, type Job } from './project.ts'
@@ -117,6 +122,13 @@ describe('a file that the job changed, and the user', () => {
     for (const _ of [1, 2]) await project.fetch(job)
     expect([tree(), statSync(join(project.folder, 'table')).mode & 0o777]).toEqual([{ table: 'theirs' }, 0o600])
   })
+})
+
+test('a shorter edit from the very moment of a result is not taken for a torn download', async () => {
+  const job = await run({ table: 'theirs' })
+  const timeS = statSync(join(write({ table: 'mine' }), 'table')).mtimeMs / 1_000
+  utimesSync(join(job.sandbox, 'table'), timeS, timeS)
+  expect(await project.fetch(job)).toBe('kept both versions of 1 file')
 })
 
 test('two fetches at once take turns', async () => {
@@ -256,6 +268,15 @@ describe('a later job', () => {
     expect(warnings).toEqual([`job ${first.id}: wrote "source", but this job gets your own version`])
   })
 
+  test('lacks a file that the user has deleted, but gets one that only stayed behind', async () => {
+    write({ 'own/deleted': 'start', 'data/ignored': 'start' })
+    const first = await run({ 'own/deleted': 'new', 'data/ignored': 'new' })
+    rmSync(join(write({ '.roostignore': 'data' }), 'own/deleted'))
+    const { sandbox, warnings } = await project.submit({ after: [first] })
+    expect(treeOf(sandbox)).toEqual({ '.roostignore': 'data', 'data/ignored': 'new' })
+    expect(warnings).toEqual([`job ${first.id}: wrote "own/deleted", but you have deleted it`])
+  })
+
   test('follows a chain of rewrites, whichever part of it was fetched', async () => {
     const first = await run({ state: 'one' })
     const second = await run({ state: 'two' }, { after: [first] })
@@ -326,6 +347,28 @@ describe('a database with a log', () => {
     expect(tree()).toEqual({ db, 'db-wal': 'mine' })
   })
 
+  test.for([{}, { 'db-wal': 'theirs' }, { db: `${db}theirs` }])(
+    'is not replaced while a program has it open, not even by force: %j',
+    async (written) => {
+      write({ db })
+      const job = await run({ db: `${db}new`, ...written })
+      const fd = openSync(join(project.folder, 'db'), 'r+')
+      for (const force of [false, true]) expect(await project.fetch(job, { force })).toContain('kept both versions')
+      closeSync(fd)
+      expect(tree()).toMatchObject({ db, [copyOf('db', job)]: treeOf(job.sandbox)['db'] })
+      expect(project.notes.join()).toContain('db is open in a program here')
+      expect([await project.fetch(job), tree()]).toEqual([undefined, treeOf(job.sandbox)])
+    },
+  )
+
+  test('is forced as a whole', async () => {
+    write({ db })
+    const job = await run({ db: `${db}theirs`, 'db-wal': 'theirs' })
+    write({ db: `${db}mine` })
+    expect(await project.fetch(job)).toContain('kept both versions')
+    expect([await project.fetch(job, { force: true }), tree()]).toEqual([undefined, treeOf(job.sandbox)])
+  })
+
   test('is selected with its log', () => {
     const log = { type: 'file', name: 'db-wal', bytes: 1, mode: 0, mtimeMs: 0 } as const
     const selections = [{ paths: ['db'] }, { outputs: ['db'] }, { paths: ['other'] }]
@@ -355,6 +398,102 @@ describe('a database with a log', () => {
     utimesSync(join(write({ db: `${db}mine` }), 'db'), 1, 1)
     expect(await project.fetch(job)).toContain('kept both versions')
     expect(tree()).toEqual({ db: `${db}mine`, [copyOf('db', job)]: db, [`${copyOf('db', job)}-wal`]: 'theirs' })
+  })
+})
+
+describe('between elements', () => {
+  test.for([0, 1])('a file that element %i deletes and the other writes is a conflict, and stays', async (at) => {
+    write({ table: 'start' })
+    const sweep = await project.submit({ elementsCount: 2 })
+    rmSync(join(sweep.sandboxes[at]!, 'table'))
+    folderWith({ table: 'new' }, sweep.sandboxes[1 - at])
+    const clash = 'one unit deleted table and another wrote it, so it was kept'
+    expect((await project.submit({ after: [sweep] })).warnings).toEqual([`job ${sweep.id}: ${clash}`])
+    expect([await project.fetch(sweep), tree()]).toEqual([clash, { table: 'new' }])
+  })
+
+  test.for([
+    ['start ok', 'several units added the same to log, which has it only once'],
+    ['rebuilt, and longer', undefined],
+  ] as const)('equal contents are a conflict only if they were appended: %s', async ([log, error]) => {
+    write({ log: 'start' })
+    const sweep = await project.submit({ elementsCount: 2 })
+    for (const sandbox of sweep.sandboxes) folderWith({ log }, sandbox)
+    expect([await project.fetch(sweep), tree()]).toEqual([error, { log }])
+    expect(await project.fetch(sweep, { force: true })).toBeUndefined()
+  })
+})
+
+describe('a rerun', () => {
+  test('starts without the fetched results of earlier runs, apart from edits, and replaces them', async () => {
+    write({ log: 'start' })
+    const runs = [await run({ log: 'start one', 'out/half': 'one', table: 'one', edited: 'one' })]
+    await project.fetch(runs[0]!)
+    write({ edited: 'mine' })
+    for (const text of ['two', 'three']) {
+      const rerun = await project.submit({ repeats: runs })
+      expect(treeOf(rerun.sandbox)).toEqual({ log: 'start', edited: 'mine' })
+      expect(existsSync(join(rerun.sandbox, 'out'))).toBe(false)
+      folderWith({ log: `start ${text}`, table: text }, rerun.sandbox)
+      expect([await project.fetch(rerun), tree()]).toEqual([undefined, treeOf(rerun.sandbox)])
+      runs.push(rerun)
+    }
+  })
+
+  test('gets the results of a run that it continues', async () => {
+    const first = await run({ state: 'one' })
+    await project.fetch(first)
+    expect(treeOf((await project.submit({ repeats: [first], after: [first] })).sandbox)).toEqual({ state: 'one' })
+  })
+
+  test('gets the folder as it is if the run has moved a file', async () => {
+    write({ input: 'data' })
+    const first = await project.submit()
+    renameSync(join(first.sandbox, 'input'), join(first.sandbox, 'done'))
+    await project.fetch(first)
+    const rerun = await project.submit({ repeats: [first] })
+    expect(project.notes.at(-1)).toContain('because input cannot be sent as it was before')
+    expect([treeOf(rerun.sandbox), await project.fetch(rerun), tree()]).toEqual([
+      { done: 'data' },
+      undefined,
+      { done: 'data' },
+    ])
+  })
+})
+
+describe('a fetch fails and changes nothing', () => {
+  let job: Job
+  const journalFile = (): string =>
+    join(project.stateDir, 'results', readdirSync(join(project.stateDir, 'results'))[0]!)
+
+  beforeEach(async () => {
+    commit({ changed: 'start', deleted: 'start' })
+    job = await run({ changed: 'new', 'out/a': 'new', 'z/full': 'new' })
+    rmSync(join(job.sandbox, 'deleted'))
+    symlinkSync('changed', join(job.sandbox, 'link'))
+  })
+
+  async function expectFailure(code: string, message: string, repair: () => void): Promise<void> {
+    await expect(project.fetch(job)).rejects.toMatchObject({ code, message: expect.stringContaining(message) })
+    expect(readdirSync(project.folder)).toEqual(['.git', 'changed', 'deleted'])
+    expect(tree()).toEqual({ changed: 'start', deleted: 'start' })
+    repair()
+    expect([await project.fetch(job), tree()]).toEqual([undefined, treeOf(job.sandbox)])
+  }
+
+  test('if the disk fills up', async () => {
+    const { repair } = failCalls('writeFileSync', 'ENOSPC', (path) => path.startsWith(join(project.folder, 'z')))
+    await expectFailure('DISK_FULL', 'nothing was fetched', repair)
+  })
+
+  test.for(['garbage', '{"name":"a","job:"b","atMs":1}'])('if its record has the line %s', async (line) => {
+    appendFileSync(journalFile(), `\n${line}`)
+    await expectFailure('STORE_FAILED', 'is damaged', () => writeFileSync(journalFile(), ''))
+  })
+
+  test('but not if a crash has cut a record short', async () => {
+    appendFileSync(journalFile(), '\n{"name":"a","jo\0\0\n\0\0')
+    expect(await project.fetch(job)).toBeUndefined()
   })
 })
 

@@ -5,6 +5,7 @@ import { writeProvenance } from '../../../../aem/client/folder/fetched-files.ts'
 import { fetchResults } from '../../../../aem/commands/results/fetch.ts'
 import { FetchReport } from '../../../../aem/commands/results/report.ts'
 import { requireSameBranch } from '../../../../aem/commands/results/submit-directory.ts'
+import { recordRerun } from '../../../../aem/commands/runs.ts'
 import { chunksOf, decodeManifest, type Chunking } from '../../../../aem/data/folders/index.ts'
 import { HashCache, LocalSnapshot, repositoryOf } from '../../../../aem/data/folders/scan/index.ts'
 import { encodeFiles, sha256Of, type FileRequest, type ListRequest } from '../../../../aem/data/results/index.ts'
@@ -46,7 +47,8 @@ export class Project {
     output: { progress: (text: string) => this.notes.push(text), line() {} },
     sign: async () => ({}),
     node: async () => NODE,
-    fetch: async (url: string, { body }: { body: string }) => {
+    fetch: async (url: string, { body }: { body?: string } = {}) => {
+      if (body === undefined) return Response.json({ state: 'done', units: [] })
       const chunks = url.endsWith('/list') ? this.#lines(JSON.parse(body)) : this.#read(JSON.parse(body))
       return new Response(ReadableStream.from(chunks))
     },
@@ -64,20 +66,27 @@ export class Project {
     named = [] as string[],
     chunking = 'fixed' as Chunking,
     submittedAtMs = 0,
+    repeats = [] as readonly Job[],
   } = {}): Promise<Job> {
     const id = String(this.#submittedCount++).padEnd(26, 'a')
     const results = [...new Set(after.flatMap((job) => [...job.after, job.id]))]
     const description = { stage: { here: true, in: named, results } } as never
-    const job = { description, directory: this.folder, sentResults: new Set() } as never
+    const replaces = repeats.map((run) => run.id)
+    const job = { description, directory: this.folder, sentResults: new Set(), replaces } as never
+    if (replaces[0]) recordRerun(this.#context, id, { id: replaces[0], isPartial: false })
     const [cache, journal] = [new HashCache(undefined, ''), journalOf(this.#context, job)!]
     for (const { id: parent, snapshot } of after)
-      journal.recordReadTime(parent, journal.uploadOf(snapshot)?.readAtMs ?? 0)
+      journal.recordReadTime(parent, journal.uploadOf(snapshot) ?? { readAtMs: 0 })
     const selection = await selectJobFiles(this.#context, job, [{ name: '.', file: this.folder }], { cache, journal })
     using provenance = await writeProvenance(journal, description, selection)
     const local = new LocalSnapshot(cache, { chunking })
     const entries = [...selection.entries, ...(provenance ? [provenance.entry] : [])]
     const snapshot = `${(await local.take({ ...selection, entries })).sha256}${id}`
-    journal.recordUpload(snapshot, { readAtMs: Date.now(), head: repositoryOf(this.folder).readHead() })
+    journal.recordUpload(snapshot, {
+      readAtMs: Date.now(),
+      undone: selection.undone,
+      head: repositoryOf(this.folder).readHead(),
+    })
     const manifest = await decodeManifest(
       [Buffer.from(local.entries.map((one) => `${JSON.stringify(one)}\n`).join(''))],
       2,
