@@ -12,6 +12,7 @@ import { encodeStatement } from './statement.ts'
 /** The parameters of a job action, which are signed together with the job id. */
 export interface JobActionParameters {
   readonly reason?: string | undefined
+  readonly force?: boolean | undefined
   readonly signal?: string
   readonly units?: readonly number[] | undefined
   readonly name?: string
@@ -75,9 +76,9 @@ export async function sendJobActionToAll(
     })
     if (!job) return
     context.output.line(await describe(job, grid))
-    if (job.interruption === 'frozen' || job.interruption === 'out-of-contact')
+    if (!parameters.force && (job.interruption === 'frozen' || job.interruption === 'out-of-contact'))
       context.output.progress(
-        `${shortId(id)} is on a machine that is out of contact, so this has yet to take effect there; see \`roost why ${shortId(id)}\``,
+        `${shortId(id)} is on a machine that is out of contact, so this has yet to take effect there; ${action === 'cancel' ? 'if it is gone for good, add --force' : `see \`roost why ${shortId(id)}\``}`,
         'warning',
       )
     states.set(id, job.state)

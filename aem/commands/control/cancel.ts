@@ -11,12 +11,12 @@ import { actOnSelection, type ActionOptions } from './selection.ts'
 export async function cancel(
   context: CommandContext,
   names: readonly string[],
-  { reason, ...filters }: ActionOptions,
+  { reason, force, ...filters }: ActionOptions & { readonly force?: boolean },
 ): Promise<void> {
   const describe = ({ id, state, description }: Job): string =>
     `${shortId(id)} ${isFinal(state) ? `has ended: ${state}` : 'is being cancelled'}` +
     (description?.children ? '; any unfinished children are being cancelled' : '')
   await actOnSelection(context, 'cancel', names, filters, (targets) =>
-    sendJobActionToAll(context, 'cancel', { ...targets, reason, describe }),
+    sendJobActionToAll(context, 'cancel', { ...targets, reason, force, describe }),
   )
 }

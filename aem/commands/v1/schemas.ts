@@ -119,7 +119,10 @@ const units = z.array(unit).optional()
 const withReason = z.strictObject({ reason }).openapi('JobActionRequest')
 
 export const ACTION_BODIES: Readonly<Record<JobAction, z.ZodObject>> = {
-  cancel: withReason,
+  cancel: z.strictObject({
+    reason,
+    force: z.boolean().optional().openapi({ description: 'Do not wait for machines that are down.' }),
+  }),
   hold: withReason,
   release: withReason,
   suspend: withReason,

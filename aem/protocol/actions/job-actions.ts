@@ -34,7 +34,7 @@ export interface JobActionSpec {
 const SPECS = {
   cancel: {
     summary: 'Cancel a job',
-    fields: 'reason?',
+    fields: 'reason?, force?',
     result: 'Recorded; complete when the job reaches a final state',
     appliesToReservations: true,
     isIdempotent: true,
@@ -111,6 +111,13 @@ const actionBody = shape.record({ jobId: placedJobId, reason: shape.optional(sha
 /** Parses the fields that all job actions share, or throws `MESSAGE_MALFORMED`. */
 export function readActionBody(value: unknown): { readonly jobId: JobId; readonly reason?: string } {
   return actionBody(value, 'wish')
+}
+
+const cancelBody = shape.record({ force: shape.optional(shape.boolean) })
+
+/** Returns whether the signed body of a cancellation declares the job's silent machines dead. */
+export function isForcedIn(value: unknown): boolean {
+  return cancelBody(value, 'wish').force === true
 }
 
 const eventBody = shape.record({ name: eventName, data: shape.optional(eventData) })

@@ -2,6 +2,7 @@ import { RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
 import {
   JOB_ACTIONS,
   nextCheckpoint,
+  isForcedIn,
   readEvent,
   readMigration,
   readModification,
@@ -33,7 +34,7 @@ import type { Placer } from '../placement/index.ts'
 import { isStopping, type JobContext, type RemovalDeadline } from '../ports/index.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
 import { cancelMembers, descendantsOf } from './descendants.ts'
-import { appendSentEvent, resizeJob } from './job-changes.ts'
+import { appendSentEvent, cancelled, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import { JobUpdater } from './job-updater.ts'
 
@@ -96,15 +97,17 @@ export class ActionHandler {
     }
   }
 
-  protected async cancel({ jobId, owned: job, by, reason = 'cancelled by its owner' }: BasicAction): Promise<JobView> {
+  protected async cancel(request: BasicAction & { readonly body?: Plain }): Promise<JobView> {
+    const { jobId, owned: job, by, reason = 'cancelled by its owner', body } = request
+    const cancelling = { by, reason, ...(body !== undefined && isForcedIn(body) && { isForced: true }) }
     if (jobId !== job.id)
-      return (await this.#table.arrayRun(job.id)?.cancel(jobId, { by, reason })) ?? this.#table.pastElement(jobId)
-    let cancelled = job.view
+      return (await this.#table.arrayRun(job.id)?.cancel(jobId, cancelling)) ?? this.#table.pastElement(jobId)
+    let requested = job.view
     await job.append(
-      (view) => (isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason }),
+      (view) => cancelled(view, cancelling),
       // A job that only waits has nothing to stop or collect, so it ends in the same write.
       (view) => {
-        cancelled = view
+        requested = view
         return job.placingCount === 0 && isOnlyWaiting(view) ? { type: 'ended', ...outcomeOf(view) } : undefined
       },
     )
@@ -112,7 +115,7 @@ export class ActionHandler {
     if (job.view.description.children || job.view.lineage?.submitsJobs)
       await cancelMembers(this.#context, this.#table, job, { select: (family) => descendantsOf([job.id], family), by })
     // Clients take a final state in the reply to mean that the job had ended before.
-    return cancelled
+    return requested
   }
 
   protected async hold({ jobId, owned: job, by, isAdmin, reason = 'by its owner' }: BasicAction): Promise<JobView> {

@@ -18,6 +18,7 @@ import { inBackground, retryForever, type JobContext, type Leadership } from '..
 import type { ElementCheck } from './element-dependencies.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
+import { cancelled, type Cancelling } from './job-changes.ts'
 import { RangeLeases } from './range-leases.ts'
 import { RangeRules } from './range-rules.ts'
 
@@ -297,12 +298,6 @@ export class ArrayRun {
     this.#active.set(id, record)
     return record
   }
-}
-
-type Cancelling = NonNullable<JobView['cancelling']>
-
-function cancelled(view: JobView, { by, reason }: Cancelling): JobEventPayload | undefined {
-  return isFinal(view.state) || view.cancelling ? undefined : { type: 'cancelling', by, reason }
 }
 
 /** Puts an array's update before the first events of an adopted element. No range outlasts an update. */

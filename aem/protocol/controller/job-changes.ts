@@ -1,7 +1,7 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { resized, type Requester } from '../actions/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import { isFinal, runningUnits, type JobEventPayload, type Size } from '../model/index.ts'
+import { isFinal, runningUnits, type JobEventPayload, type JobView, type Size } from '../model/index.ts'
 import { JobPolicy, subjectOf, requireWithinQueue } from '../policy/index.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
 
@@ -44,12 +44,19 @@ export async function appendSentEvent(
     : `the job has reached its limit of ${SENT_COUNT_MAX} sent events`
 }
 
+export type Cancelling = NonNullable<JobView['cancelling']>
+
+/** Returns the event that cancels a job. A second request changes nothing, except that it can add force. */
+export function cancelled({ state, cancelling }: JobView, request: Cancelling): JobEventPayload | undefined {
+  if (isFinal(state) || (cancelling && (cancelling.isForced || !request.isForced))) return undefined
+  return { type: 'cancelling', ...request, ...cancelling }
+}
+
 /** Cancels a child because its parent was cancelled, or for another reason. */
 export async function cancelWithParent(
   child: ControlledJob,
   by: string,
   reason = 'its parent was cancelled',
 ): Promise<void> {
-  const event = { type: 'cancelling', by, reason } as const
-  if (await child.append((view) => (isFinal(view.state) || view.cancelling ? undefined : event))) child.wakeAll()
+  if (await child.append((view) => cancelled(view, { by, reason }))) child.wakeAll()
 }

@@ -94,7 +94,7 @@ export function describeWait({ id, description }: JobView, name: string, sinceMs
     if (wait.type === 'awaited')
       return [
         `${AWAITED_CAUSES[wait.cause]}, so it keeps running there`,
-        `if that machine is gone for good, cancel the job or run \`roost node rm ${name}\``,
+        `if that machine is gone for good, run \`roost cancel --force ${id}\` or \`roost node rm ${name}\``,
       ]
     const { frozenMs, moveAfterMs = frozenMs, loseAfterMs = frozenMs } = wait
     const isRunning = wait.type === 'running'
@@ -104,7 +104,9 @@ export function describeWait({ id, description }: JobView, name: string, sinceMs
         ? `the job may keep running there until ${at(frozenMs)}`
         : `the job stays frozen there until ${at(loseAfterMs)} at most`,
       moveAfterMs < loseAfterMs && `it moves from ${at(moveAfterMs)} if another node can take it`,
-      canRequeue ? `\`roost job requeue ${id}\` moves it now` : `\`roost cancel ${id}\` ends it now`,
+      canRequeue
+        ? `\`roost job requeue ${id}\` moves it now`
+        : `\`roost cancel ${isRunning ? '--force ' : ''}${id}\` ends it now`,
     ]
   }
   return shorten([`waiting for ${name}, silent since ${utcText(sinceMs)}`, ...plan().filter(Boolean)].join('; '))

@@ -357,8 +357,7 @@ export class RangeLeases {
     const { node } = holder
     const reason = shorten(`${this.#ports.context.nameOf(node)} is not responding`)
     for (const range of this.#rangesOf(holder)) {
-      // A cancelled element is never retried, so it need not wait for the lease.
-      const limitMs = this.#array.view.cancelling ? GRACE_MS : expiryMsOf(range.leaseMs)
+      const limitMs = this.#array.view.cancelling?.isForced ? GRACE_MS : expiryMsOf(range.leaseMs)
       if (this.#silentMs(holder) >= limitMs)
         await this.#adopt(range, range.elements, () => ({ type: 'unit-lost', unit: 0, node, attempt: 1, reason }))
     }

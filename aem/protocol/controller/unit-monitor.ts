@@ -60,7 +60,7 @@ export class UnitMonitor {
         if (isFullyReported(job.view, index, acknowledged)) await waker.wait(restMs)
         continue
       }
-      silence ??= new UnitSilence(this.#ports, job, index, answeredMs)
+      silence ??= new UnitSilence(this.#ports, job, answeredMs)
       const verdict = await silence.review(unit, failure.lost)
       if (verdict.type === 'lost') await this.#lose(job, unit, verdict.reason)
       else await waker.wait(Math.min(backoff.next(), Math.max(1, verdict.untilMs - this.#context.runtime.nowMs)))
@@ -142,7 +142,7 @@ export class UnitMonitor {
       const unit = view.units[index]
       if (isFinal(view.state) || !unit || unit.unitId !== unitId || isUnitOver(unit)) return false
       // The lease may just have been renewed.
-      return !isLeased(view, index) || this.#context.runtime.nowMs >= job.leaseEndsMs(index)
+      return !isLeased(view, unit, this.#ports) || this.#context.runtime.nowMs >= job.leaseEndsMs(index)
     }
     await retryForever(this.#context, job.id, () => job.append((view) => (isStill(view) ? lost : undefined)))
     this.#ports.onLost(job)

@@ -40,12 +40,12 @@ export type Verdict =
  * Once the unit's lease has certainly expired, it is safe to run it elsewhere. If its worker freezes it, the unit is lost
  * only when waiting no longer pays (`patience.ts`). The wait is logged, so a new controller continues it. An unleased
  * unit is lost when its node denies having it, or is down for longer than the grace period. With `on-node-loss: wait`,
- * only a denial counts, and for an awaited unit also the node's removal from the grid.
+ * only a denial counts, and for an awaited unit also the node's removal from the grid. A cancelled job waits like any other,
+ * because its successors must not run beside it.
  */
 export class UnitSilence {
   readonly #ports: SilencePorts
   readonly #job: ControlledJob
-  readonly #index: number
   #downSinceMs = Infinity
   /** When the unit's node was last known to be up with another protocol version. */
   #otherProtocolMs = -Infinity
@@ -54,18 +54,17 @@ export class UnitSilence {
   #logged: Wait['type'] | undefined
 
   /** `answeredMs` is when the unit's node last answered, or when this controller took the unit over. */
-  constructor(ports: SilencePorts, job: ControlledJob, index: number, answeredMs: number) {
+  constructor(ports: SilencePorts, job: ControlledJob, answeredMs: number) {
     this.#inTouchSinceMs = this.#reviewedMs = answeredMs
     this.#ports = ports
     this.#job = job
-    this.#index = index
   }
 
   /** Reviews the unit after a failed request. `denial` is set if its node has answered that it will never run it. */
   async review(unit: UnitView, denial: string | undefined): Promise<Verdict> {
     this.#observe(unit)
     const lost = { type: 'lost', reason: denial ?? this.#describeLoss(unit) } as const
-    const isWithLease = isLeased(this.#job.view, this.#index)
+    const isWithLease = isLeased(this.#job.view, unit, this.#ports)
     if (denial !== undefined && !isWithLease) return lost
     const untilMs = await (isWithLease ? this.#reviewLeased(unit, denial) : this.#reviewUnleased(unit))
     return untilMs === undefined ? lost : { type: 'wait', untilMs }
@@ -125,7 +124,7 @@ export class UnitSilence {
     // A reservation runs nothing that could finish in the meantime, so report the loss at once.
     if (view.reserved) return this.#downSinceMs <= nowMs ? undefined : Infinity
     if (nowMs < this.#downSinceMs + graceMs) return this.#downSinceMs + graceMs
-    if (isUnwanted(view, unit)) return undefined
+    if (this.#isUnwanted(unit)) return undefined
     if (view.description.onNodeLoss === 'wait') return Infinity
     if (isNodeRemoved(unit.node!)) return undefined
     const sinceMs = silentSinceMs(view, unit.index) ?? this.#wallMsAt(this.#downSinceMs)
@@ -201,14 +200,19 @@ export class UnitSilence {
     const { context, nodes } = this.#ports
     if (unit.node === context.runtime.self || this.#awaitsUpgrade(unit)) return false
     const { state, attributes } = nodes.get(unit.node!) ?? {}
-    if (attributes?.['BatchSystem'] !== undefined && !isUnwanted(this.#job.view, unit)) return false
+    if (attributes?.['BatchSystem'] !== undefined && !this.#isUnwanted(unit)) return false
     return state !== 'alive' && state !== 'suspect'
   }
 
   /** Returns whether a wanted unit's node is up with another protocol version, or is starting after its upgrade. */
   #awaitsUpgrade(unit: UnitView): boolean {
     const sinceMs = this.#ports.context.runtime.nowMs - this.#otherProtocolMs
-    return sinceMs < UPGRADED_START_MS && !isUnwanted(this.#job.view, unit)
+    return sinceMs < UPGRADED_START_MS && !this.#isUnwanted(unit)
+  }
+
+  /** Returns whether nothing depends on a unit's having stopped. */
+  #isUnwanted(unit: UnitView): boolean {
+    return unit.isGivenBack === true || isWrittenOff(this.#job.view, unit, this.#ports)
   }
 
   #describeLoss(unit: UnitView): string {
@@ -219,7 +223,7 @@ export class UnitSilence {
     if (isAwaited && isNodeRemoved(unit.node!)) return `${MAY_STILL_RUN}${name} was removed from the grid`
     if (this.#downSinceMs === Infinity) return `${name} is not responding`
     const sinceMs = silentSinceMs(view, unit.index) ?? this.#wallMsAt(this.#downSinceMs)
-    const doubt = isAwaited && !isUnwanted(view, unit) ? MAY_STILL_RUN : ''
+    const doubt = isAwaited && !this.#isUnwanted(unit) ? MAY_STILL_RUN : ''
     return `${doubt}${name} has been unreachable since ${utcText(sinceMs)}`
   }
 }
@@ -236,15 +240,14 @@ export function endingOf(view: JobView, unit: UnitView): { reason: string } | un
   return view.cancelling ?? view.retrying ?? allocationEndOf(view) ?? removal
 }
 
-/**
- * Returns whether the lease must expire before the unit is declared lost. A cancelled job is never retried, so it need
- * not wait.
- */
-export function isLeased(view: JobView, index: number): boolean {
-  return view.units[index]?.leaseMs !== undefined && !view.cancelling
+type Roster = Pick<SilencePorts, 'isNodeRemoved'>
+
+/** Returns whether the lease must expire before the unit is declared lost. */
+export function isLeased(view: JobView, unit: UnitView, roster: Roster): boolean {
+  return unit.leaseMs !== undefined && !isWrittenOff(view, unit, roster)
 }
 
-/** Returns whether the job was cancelled or the unit removed, so that losing its node costs nothing. */
-function isUnwanted({ cancelling }: JobView, unit: UnitView): boolean {
-  return cancelling !== undefined || unit.isGivenBack === true
+/** Returns whether a job is cancelled, and somebody has declared that this unit's machine is not coming back. */
+function isWrittenOff({ cancelling }: JobView, { node }: UnitView, { isNodeRemoved }: Roster): boolean {
+  return cancelling !== undefined && (cancelling.isForced === true || isNodeRemoved(node!))
 }

@@ -162,7 +162,7 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
     case 'retrying':
       return {
         ...next,
-        reason: reasonOfRetry(event, view.silences),
+        reason: reasonOfStop(`restarting: ${event.reason}`, view.silences),
         retrying: { cause: event.cause, reason: event.reason },
         ...(event.checkpoint !== undefined && {
           checkpoints: { ...view.checkpoints!, chosen: event.checkpoint },
@@ -192,8 +192,8 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
     case 'cancelling':
       return {
         ...next,
-        reason: `being cancelled: ${event.reason}`,
-        cancelling: { by: event.by, reason: event.reason },
+        reason: reasonOfStop(`being cancelled: ${event.reason}`, view.silences),
+        cancelling: { by: event.by, reason: event.reason, ...(event.isForced && { isForced: true }) },
       }
     case 'ended':
       return {
@@ -335,18 +335,20 @@ function progressed(view: JobView): JobView {
   const isSuspended = view.suspension?.isOn === true
   const begun: JobState = isSuspended ? 'suspended' : 'running'
   const state = units.every((unit) => unit.state === 'starting' || unit.state === 'waiting') ? view.state : begun
-  if (view.retrying && !view.cancelling) return { ...view, state, reason: reasonOfRetry(view.retrying, view.silences) }
-  return { ...view, state, reason: view.cancelling || isSuspended ? view.reason : progressOf(view, units) }
+  const { cancelling, retrying, silences } = view
+  const stop = cancelling ? `being cancelled: ${cancelling.reason}` : retrying && `restarting: ${retrying.reason}`
+  if (stop) return { ...view, state, reason: reasonOfStop(stop, silences) }
+  return { ...view, state, reason: isSuspended ? view.reason : progressOf(view, units) }
 }
 
-/** Says why a job restarts, and what it waits for if a unit that must stop first is on a silent node. */
-function reasonOfRetry({ reason }: { readonly reason: string }, silences: JobView['silences'] = []): string {
+/** Says why a job stops, and what it waits for if one of its units is on a silent node. */
+function reasonOfStop(reason: string, silences: JobView['silences'] = []): string {
   const [silence] = silences.toSorted((one, other) => (other.frozenAtMs ?? 0) - (one.frozenAtMs ?? 0))
-  if (!silence) return `restarting: ${reason}`
+  if (!silence) return reason
   // The first clause names the node.
   const [waiting] = silence.reason.split(';')
   const until = silence.frozenAtMs === undefined ? 'it returns' : utcText(silence.frozenAtMs)
-  return shorten(`restarting: ${reason}; ${waiting}, where the job may be running until ${until}`)
+  return shorten(`${reason}; ${waiting}, where the job may be running until ${until}`)
 }
 
 function progressOf({ reserved, growth, silences }: JobView, units: readonly UnitView[]): string {

@@ -244,8 +244,11 @@ export type JobEventPayload =
     }
   /** The job failed over to another controller. */
   | { readonly type: 'taken-over'; readonly from: PeerId; readonly controller: PeerId }
-  /** The job is being cancelled. `by` is the requester's key id. */
-  | { readonly type: 'cancelling'; readonly by: string; readonly reason: string }
+  /**
+   * The job is being cancelled, and ends when its units have stopped. `by` is the requester's key id. With `isForced`, units
+   * on machines that are down count as stopped.
+   */
+  | { readonly type: 'cancelling'; readonly by: string; readonly reason: string; readonly isForced?: boolean }
   /**
    * `node` holds these results of `worker` until `untilMs` or, without that, no longer does (`result-record.ts`). Clients get
    * an empty `elements` event instead.
@@ -450,7 +453,7 @@ const jobEvent = shape.union({
     fromUnit: shape.optional(unitIndex),
   }),
   'taken-over': shape.record({ ...base, from: shape.peerId, controller: shape.peerId }),
-  cancelling: shape.record({ ...base, by: shape.peerId, reason }),
+  cancelling: shape.record({ ...base, by: shape.peerId, reason, isForced: shape.optional(shape.boolean) }),
   custody: shape.record({
     ...base,
     worker: shape.peerId,

@@ -97,7 +97,7 @@ export interface JobView extends Resizing {
   readonly sentCount?: number
   /** The number of usage samples in the log, if any. */
   readonly sampledCount?: number
-  readonly cancelling?: { readonly by: string; readonly reason: string }
+  readonly cancelling?: { readonly by: string; readonly reason: string; readonly isForced?: boolean }
   readonly submittedAtMs: number
   readonly startedAtMs?: number
   readonly endedAtMs?: number

@@ -1,5 +1,5 @@
 import type { Attributes, NodeInfo } from '../../../overlay/index.ts'
-import type { JobState } from '../model/index.ts'
+import { isFinal, type JobState } from '../model/index.ts'
 import { describePause } from './pause.ts'
 
 /**
@@ -81,6 +81,12 @@ export function isStarved(unitId: string, { StarvedUnits: tags }: Attributes = {
 }
 
 /** Returns the state to show to people. JSON keeps `state` and `interruption` apart. */
-export function stateText(job: { readonly state: JobState; readonly interruption?: Interruption | undefined }): string {
-  return job.interruption === 'out-of-contact' ? `${job.state}, out of contact` : (job.interruption ?? job.state)
+export function stateText(job: {
+  readonly state: JobState
+  readonly interruption?: Interruption | undefined
+  readonly cancelling?: unknown
+}): string {
+  const isCancelling = job.cancelling !== undefined && !isFinal(job.state)
+  if (job.interruption === 'out-of-contact') return `${isCancelling ? 'cancelling' : job.state}, out of contact`
+  return isCancelling ? 'cancelling' : (job.interruption ?? job.state)
 }

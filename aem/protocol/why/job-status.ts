@@ -24,7 +24,9 @@ export function describeStatus(view: JobView, nameOf: (node: string) => string):
   const began = view.startedAtMs === undefined ? '' : ` since ${utcText(view.startedAtMs)}`
   if (isFinal(view.state))
     return `it has ended${where}: ${view.state} at ${utcText(view.endedAtMs ?? view.submittedAtMs)}, exit status ${view.exitCode ?? 0}: ${view.reason}`
-  if (view.cancelling !== undefined) return `it is being cancelled: ${view.cancelling.reason}`
+  if (view.cancelling && view.silences?.length)
+    return `it is ${view.reason}; if that machine is gone for good, run \`roost cancel --force ${view.id}\``
+  if (view.cancelling) return `it is being cancelled: ${view.cancelling.reason}`
   if (view.silences?.[0]) return `it is ${view.silences[0].reason}`
   if (view.placement === 'matched') return `it is about to start${where}: ${view.reason}`
   if (view.placement === 'placed')

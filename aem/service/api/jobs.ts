@@ -339,6 +339,7 @@ export function summaryOf(view: JobView, sources: InterruptionSources): JobSumma
     state,
     reason,
     ...interruptionOf(view, sources),
+    ...(view.cancelling && endedAtMs === undefined && { cancelling: view.cancelling }),
     controller,
     unitsCount: array ? array.indexes.length * description.nodes : unitsCountOf(view),
     ...(reserved && { reserved: { ...reserved } }),

@@ -53,6 +53,7 @@ const expiresAtMs = z
   .openapi({ description: "For a service: when it reaches its time limit, or its owner's signature expires." })
 
 const parent = jobId.optional().openapi({ description: 'The job that submitted this one.' })
+const cancelling = z.object({ by: z.string(), reason: z.string(), isForced: z.boolean().optional() }).optional()
 
 const results = z
   .object({
@@ -149,7 +150,7 @@ export const jobSchema = z
     retried: z.object({ nodeLoss: z.int(), exit: z.int() }).optional(),
     faultyNodes: z.array(z.string()).readonly().optional(),
     waitingSinceMs: z.number().optional(),
-    cancelling: z.object({ by: z.string(), reason: z.string() }).optional(),
+    cancelling,
     submittedAtMs: z.number(),
     startedAtMs: z.number().optional(),
     endedAtMs: z.number().optional(),
@@ -181,6 +182,7 @@ const jobSummarySchema = z
       .openapi({ description: 'The volumes that an unfinished job names.' }),
     state: z.enum(JOB_STATES),
     interruption,
+    cancelling: cancelling.openapi({ description: 'Set from the request to cancel until the job has stopped.' }),
     reason: z.string(),
     controller: peer,
     reportedBy: peer

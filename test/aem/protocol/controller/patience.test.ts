@@ -1,5 +1,5 @@
-import { expect, test } from 'vitest'
-import { elementEvents, viewOf, type JobView } from '../../../../aem/protocol/index.ts'
+import { describe, expect, test } from 'vitest'
+import { elementEvents, stateText, viewOf, type JobView } from '../../../../aem/protocol/index.ts'
 import { availabilityAttributes, RoostError, type PeerId, type Plain } from '../../../../overlay/index.ts'
 import { ALWAYS, isFrozen, usedMs } from '../../../../sim/jobs/index.ts'
 import { JobGrid, type GridOptions } from '../job-grid.ts'
@@ -169,12 +169,42 @@ test('a job that waits for its node is not started again after a power cut', asy
   expect(await finish()).toMatchObject({ state: 'lost', attempt: 1 })
 })
 
-test('cancel ends the wait', async () => {
-  const { grid, id, origin, view, wait } = await silence()
+test('a cancelled job ends, and the next singleton starts, only when its lease has stopped it', async () => {
+  const singleton = { name: 'nightly', singleton: true }
+  const { grid, id, origin, process, view, wait } = await silence({ job: singleton, ranMs: 8 * MINUTE_MS })
+  const next = grid.submit(origin, { ...singleton, run: 'exit 0 in 1000' })
   await wait(2)
   grid.sign('cancel', id, origin)
-  await wait(0.5)
-  expect(view().state).toBe('cancelled')
+  await wait(5)
+  expect([stateText(view()), isFrozen(process), grid.view(next)!.state]).toEqual(['cancelling', false, 'queued'])
+  expect(view().reason).toMatch(/^being cancelled: .* where the job may be running until /)
+  await wait(6)
+  expect([view().state, isFrozen(process), grid.view(next)!.state]).toEqual(['cancelled', true, 'done'])
+  const successor = [...grid.machines.values()].flatMap(({ started }) => started).find((one) => one !== process)!
+  expect(successor.beganMs).toBeGreaterThan(process.frozen[0]!.fromMs)
+})
+
+describe.each<[string, Scene]>([
+  ['with a lease', {}],
+  ['that may not be restarted', { job: { retry: { 'node-loss': 0 } } }],
+  ['that waits for its node', { job: { 'on-node-loss': 'wait' } }],
+  ['that is an array', { job: { array: '1' } }],
+])('the cancellation of a job %s on a silent node is pending', (_, scene) => {
+  test.each(['returns', 'is removed', 'is declared dead'])('until the node %s', async (outcome) => {
+    const { grid, id, origin, process, removed, view, wait } = await silence(scene)
+    const node = [...grid.machines].find(([, { started }]) => started.length > 0)![0]
+    const running = process ?? grid.machines.get(node)!.started[0]!
+    grid.partition([[node]])
+    grid.sign('cancel', id, origin, { reason: 'wrong input' })
+    await wait(5)
+    expect([stateText(view()), running.exit]).toEqual(['cancelling', undefined])
+    if (outcome === 'returns') grid.heal()
+    else if (outcome === 'is removed') removed.add(node)
+    else grid.sign('cancel', id, origin, { force: true })
+    await wait(1)
+    expect(view()).toMatchObject({ state: 'cancelled', reason: 'wrong input' })
+    expect(running.exit !== undefined).toBe(outcome === 'returns')
+  })
 })
 
 test.each(['requeue', 'removal'] as const)('%s moves a job as soon as its lease has ended', async (action) => {

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact'
-import type { Interruption, JobState } from '../../../../../aem/protocol/index.ts'
+import { isFinal, type Interruption, type JobState } from '../../../../../aem/protocol/index.ts'
 import { Badge, StackedBar, type Tone } from '../../../ui/index.ts'
 
 /** In the order of an array's bar, which fills from the left. */
@@ -26,12 +26,14 @@ export function toneOf(state: JobState): Tone {
 interface StateBadgeProps {
   readonly state: JobState
   readonly interruption?: Interruption | undefined
+  readonly cancelling?: object | undefined
 }
 
-export function StateBadge({ state, interruption }: StateBadgeProps): JSX.Element {
+export function StateBadge({ state, interruption, cancelling }: StateBadgeProps): JSX.Element {
+  const note = cancelling && !isFinal(state) ? 'cancelling' : interruption?.replaceAll('-', ' ')
   return (
-    <Badge tone={interruption ? 'warning' : TONES[state]} dot>
-      {interruption?.replaceAll('-', ' ') ?? state}
+    <Badge tone={note ? 'warning' : TONES[state]} dot>
+      {note ?? state}
     </Badge>
   )
 }

@@ -106,7 +106,7 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
       crumbs={
         element === undefined ? CRUMBS : [...CRUMBS, { label: name, href: href(['jobs', submittedIdOf(job.id)]) }]
       }
-      badge={<StateBadge state={job.state} interruption={job.interruption} />}
+      badge={<StateBadge state={job.state} interruption={job.interruption} cancelling={job.cancelling} />}
       description={sentence(names.pauseOf(job) ?? names.inText(job.reason))}
       actions={<Actions job={job} onTerminal={() => setHasTerminal(true)} />}
     >

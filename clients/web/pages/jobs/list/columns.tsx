@@ -23,13 +23,13 @@ export function jobColumns(names: Names, isNarrow: boolean, uses: ReadonlyMap<st
       id: 'state',
       header: 'State',
       width: 116,
-      cell: ({ state, interruption, elements }) =>
-        isNarrow && elements && !interruption && state === 'running' ? (
+      cell: ({ state, interruption, cancelling, elements }) =>
+        isNarrow && elements && !interruption && !cancelling && state === 'running' ? (
           <div class="jobs-progress">
             <ArrayBar counts={elements} />
           </div>
         ) : (
-          <StateBadge state={state} interruption={interruption} />
+          <StateBadge state={state} interruption={interruption} cancelling={cancelling} />
         ),
       sort: ({ state }) => JOB_STATES.indexOf(state),
     },
