@@ -166,7 +166,6 @@ export class JobNodes implements JobsGrid {
       keeps: (jobId) => logGroups.keeps(jobId),
       replicasOf: (origin) => logGroups.replicasOf(origin),
       keepers: {
-        policy: undefined,
         isOverdue: (node) => logGroups.isOverdue(node),
         copy: (order) => this.inputs.copy(order, env, (from, to) => this.services.has(to) && this.#reaches(from, to)),
         copyCheckpoint: async (order) => {

@@ -13,6 +13,7 @@ import {
 export const UNRESTRICTED_GRID = {
   sealCipher: undefined,
   policy: undefined,
+  lastingPolicy: undefined,
   quotas: undefined,
   heirOf: () => undefined,
   groupsOf: () => [],

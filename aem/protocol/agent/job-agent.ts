@@ -102,7 +102,7 @@ export class JobAgent implements Service<JobRequest, JobReply> {
       here: (jobId) => this.view(jobId),
       elsewhere: ports.remoteEnd,
     })
-    this.#keys = new JobKeys(context, { ...ports, policy: (ports.keepers ?? ports).policy })
+    this.#keys = new JobKeys(context, ports)
     const jobsHere = { controllers: this.#controllers, archived: this.#archived }
     const results = (this.#results = new HostedResults(context, ports, worker.results, jobsHere))
     this.#dispatcher = new RequestDispatcher(

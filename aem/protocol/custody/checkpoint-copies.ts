@@ -23,7 +23,7 @@ export type ChooseKeepers = (view: JobView, workers: readonly PeerId[]) => Promi
 export function keeperChoiceOf({ runtime }: JobContext, ports: ControllerPorts, leadership: Leadership): ChooseKeepers {
   return async (view, workers) => {
     const { origin, delegation, replicas = [origin, ...delegatesOf(delegation)] } = leadership
-    const asked = { ...ports, policy: (ports.keepers ?? ports).policy, runtime }
+    const asked = { ...ports, runtime }
     // The log's replicas are known to store data, even if this node's list lacks them.
     const listed = new Set(ports.nodes.list?.().map(({ id }) => id))
     const unlisted = replicas

@@ -73,7 +73,7 @@ export class KeeperRepair {
 
   constructor(context: JobContext, ports: ControllerPorts, keepers: KeepersPort) {
     this.#context = context
-    this.#ports = { ...ports, policy: keepers.policy }
+    this.#ports = ports
     this.#keepers = keepers
   }
 

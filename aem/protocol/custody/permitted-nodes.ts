@@ -8,7 +8,7 @@ import { conditionsOf, wantedOf } from '../why/index.ts'
 /** What decides who may read a job. `controller` is the node at which it was submitted. */
 export type PrivateJob = Parameters<typeof subjectOf>[0] & Pick<JobView, 'controller'>
 
-export interface PermissionPorts extends Pick<CommonPorts, 'policy' | 'nodes' | 'ownersOf'> {
+export interface PermissionPorts extends Pick<CommonPorts, 'lastingPolicy' | 'nodes' | 'ownersOf'> {
   readonly runtime: Pick<Runtime, 'wallMs' | 'rng'>
 }
 
@@ -30,7 +30,8 @@ export async function permittedNodes<Node extends Pick<NodeInfo, 'id' | 'attribu
       attributes['JobCores'] !== 0 &&
       conditions.every((condition) => isPassing(condition, attributes) || condition.holds(attributes, ports.runtime)),
   )
-  const denials = await new JobPolicy(ports, subjectOf(job)).denialsOn(matching)
+  const policy = new JobPolicy({ policy: ports.lastingPolicy, nodes: ports.nodes }, subjectOf(job))
+  const denials = await policy.denialsOn(matching)
   const allowed = new Set(matching.filter(({ id }) => !denials.has(id)))
   return nodes.filter((node) => isOwners(node.id) || allowed.has(node))
 }

@@ -1,10 +1,8 @@
-import type { PeerId, PlacementPolicy, Plain } from '../../../overlay/index.ts'
+import type { PeerId, Plain } from '../../../overlay/index.ts'
 import type { JobId } from '../base/index.ts'
 
 /** Lets a controller move its jobs' data between nodes, without seeing it. */
 export interface KeepersPort {
-  /** Decides who may run what on which node, and so read it. It ignores cordons, which only delay a job. */
-  readonly policy: PlacementPolicy | undefined
   /** Returns whether a node has been down for so long that a replica on it would be replaced. */
   isOverdue(node: PeerId): boolean
   /** Asks a node to check that it has all of the data, and to pass it on. Rejects if either node fails or refuses. */

@@ -49,6 +49,8 @@ export interface CommonPorts {
   readonly sealCipher: SealCipher | undefined
   /** Decides who may run what on which node. If undefined, nothing is forbidden. */
   readonly policy: PlacementPolicy | undefined
+  /** The same without cordons, which only delay a job. It decides which nodes may read one. */
+  readonly lastingPolicy: PlacementPolicy | undefined
   /** The quotas of members and groups. */
   readonly quotas: Quotas | undefined
   /** Returns the member to whom a member's jobs have been handed, if any. */

@@ -35,7 +35,7 @@ export function createKeepers(earlier: Earlier): Keepers {
   const holders = new AbsentHolders(host)
   const view = (jobId: JobId): JobView | undefined => agent.placedView(jobId) ?? logGroups.view(jobId)
   const replicasOf: LogGroups['replicasOf'] = (origin) => logGroups.replicasOf(origin)
-  const ports = { ...earlier.common, ...standingPortsOf(host), policy: earlier.lastingPolicy, runtime, replicasOf }
+  const ports = { ...earlier.common, ...standingPortsOf(host), runtime, replicasOf }
   const choice = new KeeperChoice({
     host,
     ports,

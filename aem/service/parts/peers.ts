@@ -25,8 +25,6 @@ import type { Stores } from './stores.ts'
 export interface Peers {
   readonly env: CallEnv<JobRequest, JobReply>
   readonly common: CommonPorts
-  /** The policy without cordons, which only delay a job. */
-  readonly lastingPolicy: CommonPorts['policy']
   readonly check: CheckStatement
   readonly sealCipher: SealCipher
   readonly readers: ReadAccess
@@ -60,6 +58,7 @@ export function connectPeers({ host, agent, files, ledger }: Basis & Stores): Pe
       // A cordoned node drains itself, but not if it has only just woken up.
       denialOn: (request, node) => host.maintenance.cordonOf?.(node.id) ?? placement.denialOn(request, node),
     },
+    lastingPolicy: placement,
     check,
     sealCipher,
     ledger,
@@ -74,7 +73,6 @@ export function connectPeers({ host, agent, files, ledger }: Basis & Stores): Pe
   return {
     env,
     common,
-    lastingPolicy: placement,
     check,
     sealCipher,
     readers,

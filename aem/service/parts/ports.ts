@@ -67,7 +67,6 @@ export function controllerPortsOf(parts: Parts): ControllerPorts {
     ...standingPortsOf(host),
     replicasOf: (origin) => logGroups.replicasOf(origin),
     keepers: {
-      policy: parts.lastingPolicy,
       isOverdue: (node) => logGroups.isOverdue(node),
       copy: (order) => parts.inputKeeper.order(order),
       copyCheckpoint: (order) => parts.savedFiles.order(order),

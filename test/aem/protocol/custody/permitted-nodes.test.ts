@@ -15,7 +15,7 @@ async function othersFor(fields, denied = []) {
     runtime: { wallMs: 0 },
     nodes: {},
     ownersOf: (node) => [node === 'laptop' ? 'ada' : 'bob'],
-    policy: { denial: () => undefined, denialOn: async (_, { id }) => (denied.includes(id) ? 'no' : undefined) },
+    lastingPolicy: { denial: () => undefined, denialOn: async (_, { id }) => (denied.includes(id) ? 'no' : undefined) },
   })
   const ids = permitted.map(({ id }) => id)
   expect(ids.slice(0, 2)).toEqual(['gateway', 'laptop'])

@@ -103,7 +103,7 @@ async function start(
     const ports = {
       nodes,
       runtime,
-      policy: { denialOn },
+      lastingPolicy: { denialOn },
       replicasOf: () => replicas,
       ownersOf: () => [],
       isNodeRemoved: () => false,
