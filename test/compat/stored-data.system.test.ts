@@ -31,11 +31,16 @@ const NOT_STORED = new Set([
 ])
 const EXPIRING = new Set(['periodEndsAtMs', 'trashBytes'])
 
+/** A new controller also logs where it has found a waiting job's inputs. */
+function isLoggedByRestart({ type, reason = '' }): boolean {
+  return ['taken-over', 'queued'].includes(type) || (type === 'delayed' && reason.startsWith('its inputs are stored'))
+}
+
 /** Drops what a restart may change. */
 function stored(output: unknown, isLate: boolean): object {
   return JSON.parse(JSON.stringify(output), (key, value) => {
     if (NOT_STORED.has(key) || (isLate && EXPIRING.has(key))) return undefined
-    if (key === 'events') return value.filter(({ type }: { type: string }) => !['taken-over', 'queued'].includes(type))
+    if (key === 'events') return value.filter((event) => !isLoggedByRestart(event))
     // A new controller explains the wait in its own words.
     return ['queued', 'waiting'].includes(value?.state) ? { ...value, reason: undefined } : value
   })
