@@ -6,5 +6,5 @@ $/ = "\0";
 while (defined(my $time = <STDIN>)) {
   my $path = <STDIN>;
   my $times = pack 'q4', 0, $UTIME_OMIT, $time =~ /(\d+)\.(\d+)/;
-  syscall(SYS_utimensat, $AT_FDCWD, $path, $times, $AT_SYMLINK_NOFOLLOW) == 0 or die "$!\n";
+  syscall(SYS_utimensat(), $AT_FDCWD, $path, $times, $AT_SYMLINK_NOFOLLOW) == 0 or die "$!\n";
 }
