@@ -4,7 +4,7 @@ import { reportReplicas } from '../../../node/recovery/survey.ts'
 
 test('a live machine is removed only once its results have moved', async () => {
   const [retiring, dryRuns] = [new Set<string>(), [] as boolean[]]
-  const results = { pendingCount: 2, losses: [] as string[], orphans: ['held for n0'] }
+  const results = { pendingCount: 2, losses: [] as string[] }
   const moveResults = async ({ isDryRun }: { isDryRun: boolean }) => {
     dryRuns.push(isDryRun)
     return results
@@ -37,7 +37,7 @@ test('a live machine is removed only once its results have moved', async () => {
 
   expect(await advance()).toMatchObject({
     state: 'retiring',
-    warnings: ['n2: held for n0', expect.stringContaining('replicas of tally that cannot move')],
+    warnings: [expect.stringContaining('replicas of tally that cannot move')],
   })
   expect(await advance()).toMatchObject({ state: 'retiring', moving: ['the results of finished units: 2'] })
   Object.assign(results, { pendingCount: 0, losses: ['no room'] })
