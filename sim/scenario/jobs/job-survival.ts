@@ -85,14 +85,10 @@ async function playSurvival(context: ScenarioContext): Promise<Sections> {
   })
   await simulation.run(SUBMIT_MS)
   await waitForOutcomes(context, nodes, { boundMs: WAIT_FACTOR * Math.max(runMs, CHECK_MS), onStep: () => {} })
-  await simulation.run(runMs)
-  simulation.require('no internal error occurs', nodes.internalError === undefined, nodes.internalError ?? '')
 
   const accepted = [...nodes.acknowledged]
   const ended = countOutcomes(nodes.acknowledged.keys(), nodes)
-  const hasCompleted = (id: JobId): boolean => outcomeOf(id, nodes) === 'completed'
-  const resultsLost = accepted.filter(([id]) => hasCompleted(id) && unfetchable.has(id)).length
-  const counts = { ...ended, completed: ended.completed - resultsLost, lost: ended.lost + resultsLost, resultsLost }
+  const finished = accepted.flatMap(([id]) => (outcomeOf(id, nodes) === 'completed' ? nodes.survivingView(id)! : []))
   const controlled = nodes.controlledOrigins()
   const waitingCount = accepted.filter(
     ([id, origin]) => controlled.has(origin) && nodes.survivingView(id)?.state === 'queued',
@@ -102,9 +98,12 @@ async function playSurvival(context: ScenarioContext): Promise<Sections> {
       waitingCount > 0 &&
       `Stranded jobs that were only waiting for a free core: ${waitingCount}. Use a smaller --workload, or more --nodes.`,
   )
-  const completed = accepted.flatMap(([id]) =>
-    hasCompleted(id) && !unfetchable.has(id) ? nodes.survivingView(id)! : [],
-  )
+  // The results of the last jobs have yet to be looked for.
+  await simulation.run(runMs)
+  simulation.require('no internal error occurs', nodes.internalError === undefined, nodes.internalError ?? '')
+  const completed = finished.filter(({ id }) => !unfetchable.has(id))
+  const resultsLost = finished.length - completed.length
+  const counts = { ...ended, completed: completed.length, lost: ended.lost + resultsLost, resultsLost }
   const delays = completed.map(({ submittedAtMs, endedAtMs }) => (endedAtMs! - submittedAtMs) / runMs)
   return {
     survival: {
