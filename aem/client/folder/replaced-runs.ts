@@ -1,8 +1,9 @@
 import { lstatSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Output } from '../../../overlay/contract/index.ts'
 import { mainFileOf } from '../../data/disk/index.ts'
 import { parentOf } from '../../data/folders/index.ts'
-import { localFile, type Selection } from '../../data/folders/scan/index.ts'
+import { localFile, repositoryOf, type Selection } from '../../data/folders/scan/index.ts'
 import { isAsFetched } from '../../data/merge/index.ts'
 import { Destination, type Journal, type JournalRecord } from '../../data/results/index.ts'
 import { submittedIdOf } from '../../protocol/index.ts'
@@ -33,11 +34,15 @@ export async function withoutReplacedRuns(
   const isNamed = (path: string): boolean => path !== '' && (named.has(path) || isNamed(parentOf(path)))
   const records = journal.pathRecords().filter(({ job, name }) => runs.includes(submittedIdOf(job)) && !isNamed(name))
   const byName = new Map(records.map((record) => [record.name, record]))
+  const repository = repositoryOf(journal.directory)
+  // A result that the user has added to Git is theirs.
+  const isUntouched = async (record: JournalRecord): Promise<boolean> =>
+    (await isAsFetched(folder, record)) && !(await repository.isStaged(join(journal.directory, record.name)))
   const results = new Map<string, JournalRecord>()
   const edited = new Set<string>()
   for (const { path, type } of selection.entries) {
     const record = byName.get(path)
-    if (record?.digest && (await isAsFetched(folder, record))) results.set(path, record)
+    if (record?.digest && (await isUntouched(record))) results.set(path, record)
     else if (type !== 'directory') edited.add(mainFileOf(path))
   }
   const previous = new Map<string, Entry | undefined>()

@@ -183,6 +183,9 @@ export async function fetchResults(
   }
   journal.save()
   if (isForProject && hasArrived) await markEdits(context, to)
+  // What a failed job has left may be worse than the result that it replaces.
+  if (plan.hasEnded && folder.updated.length > 0 && !(await isDone(context, plan.id)))
+    for (const name of folder.updated) folder.displaced.push(name)
   report.addMerge(merging, folder, to, displacedFiles.directory)
   if (context.signal.aborted) throw new RoostError('CANCELLED', 'interrupted before all files were fetched')
   report.addListing(plan, listing)

@@ -67,6 +67,8 @@ export class UserFolder implements Tree {
   readonly kept: KeptFile[] = []
   /** The files whose previous versions are in `DisplacedFiles`, apart from results that were merely updated. */
   readonly displaced: string[] = []
+  /** Those results. */
+  readonly updated: string[] = []
   /** The results of earlier runs that a successful rerun started without. */
   readonly outdated = new Set<string>()
   readonly #journal: Journal
@@ -179,7 +181,7 @@ export class UserFolder implements Tree {
     // An ordinary update of a result is worth no note.
     const isMinor = isResult && isUpdate && !this.#hasUnfetchedFiles
     const isKept = this.#options.displacedFiles.keep(join(this.#journal.directory, name), name, { isMinor })
-    if (isKept && !isMinor) this.displaced.push(name)
+    if (isKept) (isMinor ? this.updated : this.displaced).push(name)
     return isKept || isMinor
   }
 

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { createReadStream, existsSync, lstatSync, readlinkSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { basename, dirname, join, resolve } from 'node:path'
+import { basename, dirname, join, relative, resolve } from 'node:path'
 import { RoostError } from '../../../../overlay/index.ts'
 import { decodePath, diskPath, parentOf } from '../index.ts'
 
@@ -93,6 +93,11 @@ export class Repository {
     if (stats.isSymbolicLink()) hash.update(readlinkSync(file, 'buffer'))
     else for await (const chunk of createReadStream(file)) hash.update(chunk as Buffer)
     return this.#blobs.has(hash.digest('hex'))
+  }
+
+  /** Returns whether Git tracks a file, and the index has its contents. */
+  async isStaged(file: string): Promise<boolean> {
+    return this.tracked.has(relative(this.top, file)) && (await this.hasContentsOf(file))
   }
 
   #readIndex(): TrackedPaths {

@@ -440,6 +440,24 @@ describe('a rerun', () => {
     }
   })
 
+  test('gets the results that the user has committed, and leaves them', async () => {
+    commit({ log: 'start' })
+    const first = await run({ log: 'start one', 'out-one': 'one' })
+    await project.fetch(first)
+    commit({})
+    const rerun = await run({ 'out-two': 'two' }, { repeats: [first] })
+    const all = { log: 'start one', 'out-one': 'one', 'out-two': 'two' }
+    expect([treeOf(rerun.sandbox), await project.fetch(rerun), tree()]).toEqual([all, undefined, all])
+  })
+
+  test.for(['done', 'failed'])('that is %s names the results that it has replaced only if it failed', async (state) => {
+    const first = await run({ model: 'good' })
+    await project.fetch(first)
+    project.state = state
+    await project.fetch(await run({ model: 'partial' }, { repeats: [first] }))
+    expect(project.notes.join().includes('previous versions of model')).toBe(state === 'failed')
+  })
+
   test('gets the results of a run that it continues', async () => {
     const first = await run({ state: 'one' })
     await project.fetch(first)

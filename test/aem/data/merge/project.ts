@@ -33,6 +33,8 @@ export interface Job {
 
 /** A user's folder and the jobs that are sent from it. It runs the code of the client and of the worker, without daemons. */
 export class Project {
+  /** The state of every job. */
+  state = 'done'
   readonly root = realpathSync(temporaryDirectory())
   readonly folder = join(this.root, 'folder')
   readonly stateDir = join(this.root, 'state')
@@ -48,7 +50,7 @@ export class Project {
     sign: async () => ({}),
     node: async () => NODE,
     fetch: async (url: string, { body }: { body?: string } = {}) => {
-      if (body === undefined) return Response.json({ state: 'done', units: [] })
+      if (body === undefined) return Response.json({ state: this.state, units: [] })
       const chunks = url.endsWith('/list') ? this.#lines(JSON.parse(body)) : this.#read(JSON.parse(body))
       return new Response(ReadableStream.from(chunks))
     },
