@@ -65,7 +65,7 @@ export class UnitSilence {
     this.#observe(unit)
     const lost = { type: 'lost', reason: denial ?? this.#describeLoss(unit) } as const
     const isWithLease = isLeased(this.#job.view, unit, this.#ports)
-    if (denial !== undefined && !isWithLease) return lost
+    if ((denial !== undefined && !isWithLease) || this.#job.view.cancelling?.isForced) return lost
     const untilMs = await (isWithLease ? this.#reviewLeased(unit, denial) : this.#reviewUnleased(unit))
     return untilMs === undefined ? lost : { type: 'wait', untilMs }
   }

@@ -110,12 +110,26 @@ export class JobExplainer {
   async ofJob(prefix: string, call: ApiRequest): Promise<Why> {
     const { agent, controllers, jobs } = this.#dependencies
     const shown = await jobs.show(prefix, call)
-    const { id, state, interruption, reason, description, isStale, owner, submittedBy = owner, units } = shown
+    const {
+      id,
+      state,
+      interruption,
+      cancelling,
+      reason,
+      description,
+      isStale,
+      owner,
+      submittedBy = owner,
+      units,
+    } = shown
     if (isStale && this.#dependencies.readers.mayRead({ id, owner: submittedBy }, call)) {
       const headline = isFinal(state)
         ? 'it has ended'
         : `its controller cannot be reached, so nothing is started or recorded for it: ${shown.staleReason}`
-      return { job: { id, state, interruption, reason }, ...settled(headline, description ?? { nodes: units.length }) }
+      return {
+        job: { id, state, interruption, cancelling, reason },
+        ...settled(headline, description ?? { nodes: units.length }),
+      }
     }
     if (description === undefined)
       throw new RoostError(
@@ -133,7 +147,8 @@ export class JobExplainer {
     const view = agent.service(id)?.view ?? (await agent.find(id))
     const why = await this.#ofView(view, call)
     const estimate = agent.estimate(view)
-    return { ...why, ...(interruption && { job: { id, state, interruption, reason } }), ...(estimate && { estimate }) }
+    const job = (interruption ?? cancelling) && { id, state, interruption, cancelling, reason }
+    return { ...why, ...(job && { job }), ...(estimate && { estimate }) }
   }
 
   async #ofView(view: JobView, call: ApiRequest): Promise<Why> {

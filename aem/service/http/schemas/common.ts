@@ -17,6 +17,8 @@ export const answeredJobId = jobId.regex(/^\w+$/)
 
 export const amount = z.int().optional()
 
+export const cancelling = z.object({ by: z.string(), reason: z.string(), isForced: z.boolean().optional() }).optional()
+
 export const interruption = z.enum(INTERRUPTIONS).optional().openapi({
   description:
     "Qualifies `running`: frozen by a cut-off worker, suspended for a machine's owner, on a machine that does not answer, or starved of CPU time.",

@@ -5,6 +5,7 @@ import { checkpointsSchema } from './checkpoints.ts'
 import { descriptionSchema, reservedSchema } from './description.ts'
 import {
   answeredJobId,
+  cancelling,
   count,
   interruption,
   isDegraded,
@@ -53,7 +54,6 @@ const expiresAtMs = z
   .openapi({ description: "For a service: when it reaches its time limit, or its owner's signature expires." })
 
 const parent = jobId.optional().openapi({ description: 'The job that submitted this one.' })
-const cancelling = z.object({ by: z.string(), reason: z.string(), isForced: z.boolean().optional() }).optional()
 
 const results = z
   .object({
