@@ -38,7 +38,7 @@ const SCHEDULER_LAYERS = {
   custody: 'base jobspec model actions ports policy log why placement',
   worker: 'base scheduling jobspec model actions ports policy quota reservations why',
   placement: 'base scheduling jobspec model actions ports policy quota log why',
-  controller: 'base jobspec model actions ports policy quota log why placement custody',
+  controller: 'base jobspec model actions children ports policy quota log why placement custody',
   agent: '[a-z]*',
 }
 

@@ -7,13 +7,16 @@ type ResultStatus = NonNullable<JobSummary['results']>
 
 /** Says in a few words what threatens a job's results. It is empty if nothing does. */
 export function riskText(status: ResultStatus | undefined): string {
-  if (!status || status.isFetched) return ''
-  const { lostCount, singleCount, hasFiles, expiresAtMs = Infinity } = status
+  if (!status) return ''
+  const { lostCount, singleCount, hasFiles, isFetched, expiresAtMs = Infinity } = status
   const leftMs = expiresAtMs - Date.now()
   const risks = [
-    lostCount > 0 && (status.holders.length > 0 ? 'partly lost' : 'lost'),
+    !isFetched && lostCount > 0 && (status.holders.length > 0 ? 'partly lost' : 'lost'),
     singleCount > 0 && 'one copy',
-    hasFiles && leftMs < EXPIRY_NOTICE_MS && `expire in ${durationText(Math.max(0, leftMs), { unitsCount: 1 })}`,
+    !isFetched &&
+      hasFiles &&
+      leftMs < EXPIRY_NOTICE_MS &&
+      `expire in ${durationText(Math.max(0, leftMs), { unitsCount: 1 })}`,
   ]
   return risks.filter(Boolean).join(', ')
 }
@@ -25,7 +28,7 @@ export function resultsText(status: ResultStatus, names: Names): string {
   const parts = [
     expiresAtMs !== undefined && `on ${holders.map((id) => names.node(id)).join(', ')} until ${timeText(expiresAtMs)}`,
     hasFiles && (isFetched ? 'fetched' : 'not fetched'),
-    !isFetched && singleCount > 0 && `only one copy${ofUnits(singleCount)}`,
+    singleCount > 0 && `only one copy${ofUnits(singleCount)}`,
     lostCount > 0 && `${holders.length > 0 ? 'partly ' : ''}lost or expired${ofUnits(lostCount)}`,
   ]
   return parts.filter(Boolean).join('; ')
@@ -36,5 +39,5 @@ export function expiryNotice({ expiring = [] }: JobList): string | undefined {
   if (!first) return undefined
   const ids = expiring.slice(0, 5).map(({ id }) => shortId(id))
   const more = expiring.length > ids.length ? ` and ${expiring.length - ids.length} more` : ''
-  return `the unfetched results of ${ids.join(', ')}${more} expire from ${timeText(first.atMs)}; save them with \`roost get\``
+  return `the unfetched results of ${ids.join(', ')}${more} expire from ${timeText(first.atMs)}; save them with \`roost get --all\``
 }

@@ -26,7 +26,10 @@ export class HostedResults {
     this.#context = context
     this.#jobs = jobs
     this.#keeper = store && new ResultKeeper(context, store, { ...ports, runtime: context.runtime })
-    this.#registrar = new ResultRegistrar(context, ports, (jobId) => this.#find(jobId))
+    this.#registrar = new ResultRegistrar(context, ports, {
+      find: (jobId) => this.#find(jobId),
+      isRead: (jobId) => jobs.controllers.ready().some((controller) => controller.jobs.isRead(jobId)),
+    })
     this.#repair = new ResultRepair(context, {
       ports,
       views: () => jobs.controllers.ready().flatMap((controller) => controller.jobs.views()),
@@ -44,8 +47,8 @@ export class HostedResults {
     if (this.#keeper) inBackground(this.#context, this.#context.runtime.self, this.#repair.run())
   }
 
-  statusOf({ results }: JobView): ResultStatus | undefined {
-    return resultStatusOf(results, this.#registrar.now)
+  statusOf(view: JobView): ResultStatus | undefined {
+    return resultStatusOf(view, this.#registrar.now)
   }
 
   /** Logs that the owner of a job that this node controls has fetched its results. */

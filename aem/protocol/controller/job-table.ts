@@ -1,5 +1,6 @@
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
 import { EVENTS_COUNT_MAX, parseElementId, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../base/index.ts'
+import { jobsReadBy } from '../children/index.ts'
 import { ControlledJob, keyOf, IdempotencyKeys, InactiveElements } from '../log/index.ts'
 import {
   isFinal,
@@ -45,6 +46,8 @@ export class JobTable {
   /** Unfinished jobs that have nodes. */
   readonly #placed = new Set<JobId>()
   readonly #ended = new EndedJobs()
+  /** For each job, the unfinished ones that read its results. */
+  readonly #readers = new Map<JobId, Set<JobId>>()
   /** The descendants of each job with a grant that has any. */
   readonly #children = new Map<JobId, Set<ControlledJob>>()
   /** Those of them that are unfinished and may submit more. */
@@ -106,6 +109,11 @@ export class JobTable {
   /** Returns all descendants of a job with a grant. */
   childrenOf(jobId: JobId): ControlledJob[] {
     return [...(this.#children.get(jobId) ?? [])]
+  }
+
+  /** Returns whether an unfinished job takes results from this one. */
+  isRead(jobId: JobId): boolean {
+    return this.#readers.has(jobId)
   }
 
   /** Returns who is cancelling or has cancelled one of a job's ancestors. */
@@ -301,6 +309,7 @@ export class JobTable {
     if (parent) this.#children.set(parent, (this.#children.get(parent) ?? new Set<ControlledJob>()).add(job))
     this.#countChildren(job.id)
     this.#countSubmitter(job.view)
+    this.#countReader(job.view)
     const [first] = events
     if (first?.type === 'submitted') this.#keys.keep(job.id, first)
     if (job.view.array && !isFinal(job.view.state))
@@ -319,9 +328,12 @@ export class JobTable {
 
   readonly #onEvent = (event: JobEvent, view: JobView): void => {
     this.#count(view)
-    if (event.type === 'ended') this.#countChildren(view.id)
-    if (event.type === 'ended') this.#countSubmitter(view)
-    if (event.type === 'ended') this.#ports.ends.ended(view.id)
+    if (event.type === 'ended') {
+      this.#countChildren(view.id)
+      this.#countSubmitter(view)
+      this.#countReader(view)
+      this.#ports.ends.ended(view.id)
+    }
     this.#ports.onJobEvent(event, view)
   }
 
@@ -332,6 +344,16 @@ export class JobTable {
     else this.#placed.delete(view.id)
     if (this.#mayForget(view)) this.#ended.add(view.id, view.endedAtMs!)
     else this.#ended.delete(view.id)
+  }
+
+  #countReader({ id, state, description }: JobView): void {
+    for (const source of jobsReadBy(description)) {
+      const readers = this.#readers.get(source) ?? new Set<JobId>()
+      if (isFinal(state)) readers.delete(id)
+      else readers.add(id)
+      if (readers.size > 0) this.#readers.set(source, readers)
+      else this.#readers.delete(source)
+    }
   }
 
   /** Notes whether a child can still submit, and recounts its family if it is the first or last that can. */

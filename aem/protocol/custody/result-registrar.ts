@@ -27,7 +27,7 @@ import { reasonOf, type ControllerPorts, type JobContext } from '../ports/index.
 import { candidatesFor, standingOf } from './candidates.ts'
 import { planCustody, type Standing, type Wanted } from './plan.ts'
 import { isPermitted } from './target-check.ts'
-import { holdingsOf, RESULT_COPIES_COUNT, type Circumstances } from './result-status.ts'
+import { areSpare, holdingsOf, RESULT_COPIES_COUNT, type Circumstances } from './result-status.ts'
 
 /** The most targets in an order. A holder that none of them accepts asks again. */
 const TARGETS_COUNT_MAX = 4
@@ -42,23 +42,29 @@ export interface RegisteredJob {
   readonly append?: ((decision: Decision) => Promise<unknown>) | undefined
 }
 
+interface Jobs extends Pick<Circumstances, 'isRead'> {
+  /** Throws `JOB_NOT_FOUND`. */
+  find(jobId: JobId): Promise<RegisteredJob>
+}
+
 /** Logs what holders report about the results of this node's jobs, and answers each with the plan for its copy. */
 export class ResultRegistrar {
   readonly #context: JobContext
   readonly #ports: ControllerPorts
-  readonly #find: (jobId: JobId) => Promise<RegisteredJob>
+  readonly #find: Jobs['find']
+  readonly #isRead: Jobs['isRead']
   /** When this node first noticed each absence. */
   readonly #downSinceMs = new BoundedMap<PeerId, number>(ABSENCES_COUNT_MAX)
 
-  /** `find` throws `JOB_NOT_FOUND`. */
-  constructor(context: JobContext, ports: ControllerPorts, find: (jobId: JobId) => Promise<RegisteredJob>) {
+  constructor(context: JobContext, ports: ControllerPorts, { find, isRead }: Jobs) {
     this.#context = context
     this.#ports = ports
     this.#find = find
+    this.#isRead = isRead
   }
 
   get now(): Circumstances {
-    return { wallMs: this.#context.runtime.wallMs, standingOf: (node) => this.#standingOf(node) }
+    return { wallMs: this.#context.runtime.wallMs, standingOf: (node) => this.#standingOf(node), isRead: this.#isRead }
   }
 
   /** Lists the nodes that have been down for so long that their copies are being replaced. */
@@ -147,12 +153,12 @@ export class ResultRegistrar {
     { candidates, isLogged }: { readonly candidates: readonly PeerId[]; readonly isLogged: boolean },
   ): CustodyOrder[] {
     const { now } = this
-    const { isFetched = false, superseded = {}, blank = {} } = view.results ?? {}
+    const { superseded = {}, blank = {} } = view.results ?? {}
     const holdings = holdingsOf(view.results, worker, now).filter(({ node }) => node !== from)
     const standing = (node: PeerId): Standing => (node === from && intent === 'shed' ? 'leaving' : now.standingOf(node))
     const wantedOf = (unitId: UnitId): Wanted => {
       if (hasUnit(blank, unitId)) return { copiesCount: 0, isExpendable: true }
-      const isExpendable = isFetched || !recordsResults(view) || hasUnit(superseded, unitId)
+      const isExpendable = areSpare(view, now) || !recordsResults(view) || hasUnit(superseded, unitId)
       return { copiesCount: isExpendable ? 1 : (copiesCount ?? RESULT_COPIES_COUNT), isExpendable }
     }
     const situationOf = (unitId: UnitId): { readonly logged: PeerId[]; readonly wanted: Wanted } => ({

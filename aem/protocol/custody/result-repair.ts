@@ -4,7 +4,7 @@ import { differenceOf, hasNoUnits, intersectionOf, partsOf } from '../model/inde
 import type { JobView, ResultRecord, UnitSet } from '../model/index.ts'
 import { unlessStopping, type ControllerPorts, type JobContext } from '../ports/index.ts'
 import { candidatesFor } from './candidates.ts'
-import { holdingsOf, shortUnitsOf, type Circumstances } from './result-status.ts'
+import { areSpare, holdingsOf, shortUnitsOf, type Circumstances } from './result-status.ts'
 
 /** The time between rounds. New results also wait this long, in which their worker normally copies them by itself. */
 const ROUND_MS = 10_000
@@ -54,8 +54,8 @@ export class ResultRepair {
   }
 
   #listDue(): JobView[] {
-    const views = this.#dependencies.views().filter(({ results }) => results?.holdings.length && !results.isFetched)
     const [{ nowMs }, now] = [this.#context.runtime, this.#dependencies.now()]
+    const views = this.#dependencies.views().filter((view) => view.results?.holdings.length && !areSpare(view, now))
     const nodes = views.length === 0 ? [] : (this.#dependencies.ports.nodes.list?.() ?? [])
     const standings = nodes.map(({ id }) => id + now.standingOf(id)).join() + this.#dependencies.listOverdue()
     const hasGridChanged = standings !== this.#standings

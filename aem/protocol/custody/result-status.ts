@@ -1,4 +1,5 @@
 import type { PeerId } from '../../../overlay/index.ts'
+import type { JobId } from '../base/index.ts'
 import {
   countUnits,
   differenceOf,
@@ -6,6 +7,7 @@ import {
   intersectionOf,
   unionOf,
   type Holding,
+  type JobView,
   type ResultRecord,
   type UnitSet,
 } from '../model/index.ts'
@@ -20,11 +22,20 @@ export const EXPIRY_NOTICE_MS = 7 * 86_400_000
 export interface Circumstances {
   readonly wallMs: number
   standingOf(node: PeerId): Standing
+  /** Returns whether an unfinished job takes results from this one. */
+  isRead(jobId: JobId): boolean
+}
+
+type Job = Pick<JobView, 'id' | 'results'>
+
+/** Returns whether the grid may lose a job's results: its owner has them, and no other job needs them. */
+export function areSpare({ id, results }: Job, now: Circumstances): boolean {
+  return results?.isFetched === true && !now.isRead(id)
 }
 
 export interface ResultStatus {
   readonly holders: readonly PeerId[]
-  /** How many units' results have one holder that stays, or only one that is leaving. */
+  /** How many units' results are needed, and have one holder that stays or only one that is leaving. */
   readonly singleCount: number
   /** How many have none, because they have expired or their holders are gone. */
   readonly lostCount: number
@@ -55,7 +66,8 @@ export function shortUnitsOf(record: ResultRecord, worker: PeerId, now: Circumst
 }
 
 /** Sums up a job's results. Returns undefined if it has left none so far. */
-export function resultStatusOf(record: ResultRecord | undefined, now: Circumstances): ResultStatus | undefined {
+export function resultStatusOf(job: Job, now: Circumstances): ResultStatus | undefined {
+  const record = job.results
   const lots = Object.entries(record?.wanted ?? {}).filter(([, units]) => !hasNoUnits(units))
   if (!record || lots.length === 0) return undefined
   const holders = new Set<PeerId>()
@@ -72,7 +84,7 @@ export function resultStatusOf(record: ResultRecord | undefined, now: Circumstan
   }
   return {
     holders: [...holders],
-    singleCount,
+    singleCount: areSpare(job, now) ? 0 : singleCount,
     lostCount,
     ...(expiresAtMs < Infinity && { expiresAtMs }),
     hasFiles: record.hasFiles === true,

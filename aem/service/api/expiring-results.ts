@@ -32,7 +32,7 @@ export function expiryText(expiring: Expiring): string | undefined {
   if (!first) return undefined
   const more = others.length > 0 ? `, and those of ${others.length} more soon after (see \`roost ps --all\`)` : ''
   const id = first.id.slice(0, 10)
-  return `the unfetched results of job ${id} expire at ${utcText(first.atMs)}${more}; save them with \`roost get ${id}\``
+  return `the unfetched results of job ${id} expire at ${utcText(first.atMs)}${more}; save them with \`roost get ${id} --all\``
 }
 
 /** Tells members about their expiring results when they submit a job, at most once a day. */

@@ -145,5 +145,5 @@ function describeResults(lots: readonly HeldLot[], reason?: string): string[] {
   const more = jobs.length > JOBS_SHOWN_MAX ? ` and ${jobs.length - JOBS_SHOWN_MAX} more` : ''
   const names = jobs.slice(0, JOBS_SHOWN_MAX).join(', ') + more
   const why = reason === undefined ? '' : ` (${reason})`
-  return [`it has the only copy of results of ${names}${why}; their owners can save them with \`roost get\``]
+  return [`it has the only copy of results of ${names}${why}; their owners can save them with \`roost get --all\``]
 }

@@ -136,6 +136,19 @@ test('fetched results need no second holder, and clients still see the end as th
   expect(publicEvent(grid.nodes.logOf(id)!.at(-1)!)).toMatchObject({ type: 'elements', events: [] })
 })
 
+test('fetched results are kept like any others until the jobs that read them have ended', async () => {
+  const grid = new CustodyGrid()
+  const id = await grid.run(0, ON_1)
+  const agent = grid.nodes.services.get(grid.id(0))!
+  await grid.run(0, { run: 'exit 0 in 200000', stage: { from: { input: `job:${id}/out` } } })
+  await grid.settled(() => agent.results.noteFetched(id))
+  grid.remove(1)
+  expect(grid.statusOf(id)).toMatchObject({ isFetched: true, singleCount: 1 })
+  expect(await grid.settled(() => grid.shedAll(0))).toBe(false)
+  await grid.sim.run(600_000)
+  expect(await grid.settled(() => grid.shedAll(0))).toBe(true)
+})
+
 test('every element of an array gets a second holder, with few entries in the log', async () => {
   const grid = new CustodyGrid()
   const id = await grid.run(0, { run: 'exit 0 in 20', array: '1-300' })

@@ -39,7 +39,7 @@ function backupsOn(machine: Machine, id: string): string[] {
 }
 
 test('the only copy of results is shown, announced before it expires, and keeps its machine until it is fetched', async () => {
-  const id = await finish(bystander, 'n3', 'echo private >out')
+  const id = await finish(bystander, 'n3', 'echo private >out; echo more >undeclared')
   const short = id.slice(0, 10)
   await expect
     .poll(async () => (await bystander.run('ps')).stderr, { timeout: 30_000 })
@@ -53,6 +53,8 @@ test('the only copy of results is shown, announced before it expires, and keeps 
 
   await bystander.json('get', id)
   expect(readFileSync(join(bystander.home, 'out'), 'utf8')).toBe('private\n')
+  expect((await bystander.run('leave')).stderr).toContain('only copy of results')
+  await bystander.json('get', id, '--all')
   await until('the fetch is logged', async () => (await bystander.json('show', id)).results.isFetched)
   const { stdout, stderr } = await bystander.run('ps', '--all')
   expect(stdout + stderr).not.toMatch(/one copy|expire/)
