@@ -6,6 +6,7 @@ export const REMOVALS: readonly string[] = [
   'export roost-grid/plugin Given',
   'member CallWire.older',
   'member Host.surroundings',
+  'member MovedResults.orphans',
   'member Policy.demand',
   'member ReplicatedService.hasDeepCommands',
   'member Wire.older',

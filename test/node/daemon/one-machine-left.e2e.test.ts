@@ -22,7 +22,7 @@ beforeAll(async () => {
   await Promise.all([gone.json('fs', 'mk', 'theirs', '--shared'), left.json('fs', 'mk', 'ours')])
   await gone.json('fs', 'put', file, 'theirs:/')
   // A job on n2 that took over 300 ms would give it the log's vote.
-  expect(await gone.run('run', '--where', 'Name == "n1"', '--', 'echo', 'hello')).toMatchObject({ status: 0 })
+  expect(await gone.run('run', '--rank', 'Name == "n1" ? 1 : 0', '--', 'echo', 'hello')).toMatchObject({ status: 0 })
   job = (await gone.ask('/aem/jobs?all=true')).jobs[0].id
   await until('the job is replicated', async () => (await gone.ask(`/aem/jobs/${job}`)).copies === 2)
   await gone.kill(members[0]!.daemon)

@@ -40,7 +40,8 @@ function among(...others: readonly Other[]): ControllerClient {
       ids: (prefix: string) => kept.map(idOf).filter((id) => id.startsWith(prefix)),
     }
     const archive = { ids: async () => [] }
-    const dependencies = { agent: { views: () => views }, logGroups, archive, controllers } as never
+    const agent = { views: () => views, results: { statusOf: () => undefined } }
+    const dependencies = { agent, logGroups, archive, controllers } as never
     const there = new JobApi(dependencies, new JobResolver(dependencies))
     const asking = { caller: { via: 'peer' } } as never
     return Response.json(await there.list(ignoresPrefix ? { all: query.all } : query, asking))
