@@ -36,7 +36,7 @@ const FOUND_COUNT_MAX = 1_000
 
 const datedShape = shape.record({ statement: shape.record({ atMs: shape.integer() }) })
 
-type Ports = Pick<CommonPorts, 'sealCipher' | 'check' | 'lastingPolicy' | 'nodes' | 'ownersOf'>
+type Ports = Pick<CommonPorts, 'sealCipher' | 'check' | 'lastingPolicy' | 'nodes' | 'ownersOf' | 'heirOf'>
 type Node = Pick<NodeInfo, 'id' | 'attributes'>
 
 /** Decides which nodes get the key of a sealed job (model/sealed.ts), and gets it to them. It stores no key. */

@@ -8,12 +8,12 @@ import { conditionsOf, wantedOf } from '../why/index.ts'
 /** What decides who may read a job. `controller` is the node at which it was submitted. */
 export type PrivateJob = Parameters<typeof subjectOf>[0] & Pick<JobView, 'controller'>
 
-export interface PermissionPorts extends Pick<CommonPorts, 'lastingPolicy' | 'nodes' | 'ownersOf'> {
+export interface PermissionPorts extends Pick<CommonPorts, 'lastingPolicy' | 'nodes' | 'ownersOf' | 'heirOf'> {
   readonly runtime: Pick<Runtime, 'wallMs' | 'rng'>
 }
 
 /**
- * Returns those of `nodes` that may get a job's private data, in their order: its owner's machines, the node at which it
+ * Returns those of `nodes` that may get a job's private data, in their order: its owner's or heir's machines, the node at which it
  * was submitted, and the nodes on which it may run. Every copy of a command, a secret, an input or a result goes through
  * this choice. It ignores whether a node is up, busy or suited to storage.
  */
@@ -22,7 +22,9 @@ export async function permittedNodes<Node extends Pick<NodeInfo, 'id' | 'attribu
   nodes: readonly Node[],
   ports: PermissionPorts,
 ): Promise<Node[]> {
-  const isOwners = (node: PeerId): boolean => node === job.controller || ports.ownersOf(node).includes(job.owner)
+  const owners = [job.owner, ports.heirOf(job.owner)]
+  const isOwners = (node: PeerId): boolean =>
+    node === job.controller || ports.ownersOf(node).some((member) => owners.includes(member))
   const conditions = conditionsOf(wantedOf(job.description))
   const matching = nodes.filter(
     ({ id, attributes }) =>

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -208,7 +209,7 @@ describe('reading a job from any node', () => {
   })
 
   test("only the job's workers can fetch its input files", async () => {
-    const url = `http://node/jobs/${id}/inputs/data.txt`
+    const url = `http://node/jobs/${id}/inputs/${hash('sha256', 'x')}`
     await expect(nodes[0]!.fetch(url)).rejects.toMatchObject({ code: 'DENIED' })
     const view = (await (await nodes[0]!.fetch(`http://node/jobs/${id}`)).json()) as Job
     const ran = view.units[0]!.node!

@@ -19,6 +19,7 @@ function start(keepers: string[]) {
     isNodeRemoved: () => false,
     isNodeLeaving: (id: string) => leaving.has(id),
     ownersOf: () => [],
+    heirOf: () => undefined,
     replicasOf: () => ['origin', 'excluded', 'c'],
   } as never
   const view = {

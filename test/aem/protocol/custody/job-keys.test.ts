@@ -29,6 +29,7 @@ function gridOf(count: number) {
       sealCipher: ciphers[index],
       check: ({ signer, statement }: any) => ({ owner: signer, body: statement.body }),
       ownersOf: () => [],
+      heirOf: () => undefined,
       nodes: { list, get: (id: PeerId) => list()[ids.indexOf(id)], find: async () => ({ candidates: [] }) },
     }
     return new JobKeys(context as never, ports as never)

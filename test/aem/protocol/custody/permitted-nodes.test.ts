@@ -9,12 +9,13 @@ const NODES = [
   { id: 'storage', attributes: { Name: 'storage', Cores: 64, JobCores: 0 } },
 ]
 
-async function othersFor(fields, denied = []) {
-  const job = { owner: 'ada', controller: 'gateway', description: readDescription({ run: 'true', ...fields }) }
+async function othersFor(fields, denied = [], owner = 'ada') {
+  const job = { owner, controller: 'gateway', description: readDescription({ run: 'true', ...fields }) }
   const permitted = await permittedNodes(job, NODES, {
     runtime: { wallMs: 0 },
     nodes: {},
     ownersOf: (node) => [node === 'laptop' ? 'ada' : 'bob'],
+    heirOf: (member) => (member === 'eve' ? 'ada' : undefined),
     lastingPolicy: { denial: () => undefined, denialOn: async (_, { id }) => (denied.includes(id) ? 'no' : undefined) },
   })
   const ids = permitted.map(({ id }) => id)
@@ -35,6 +36,10 @@ describe("the nodes that may read a job, besides its owner's and its submit node
     [{ where: 'HasCohort' }, []],
   ])('are those on which %j could run', async (fields, expected) => {
     expect(await othersFor(fields)).toEqual(expected)
+  })
+
+  it("are the same for a job that was handed over, whose heir's machines count as its owner's", async () => {
+    expect(await othersFor({ where: 'Name == "server"' }, [], 'eve')).toEqual(['server'])
   })
 
   it('leave out a node whose policy refuses the job', async () => {

@@ -106,6 +106,7 @@ async function start(
       lastingPolicy: { denialOn },
       replicasOf: () => replicas,
       ownersOf: () => [],
+      heirOf: () => undefined,
       isNodeRemoved: () => false,
       isNodeLeaving: () => false,
     }

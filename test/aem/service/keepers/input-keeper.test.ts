@@ -44,7 +44,15 @@ function gridWith(where: string, states: Record<string, State> = {}) {
   }
   const replicasOf = (): string[] => IDS.slice(0, 3)
   const trust = { isNodeRemoved: (node: string) => states[node] === 'removed' }
-  const ports = { nodes, runtime, replicasOf, ownersOf: () => [], isNodeLeaving: () => false, ...trust }
+  const ports = {
+    nodes,
+    runtime,
+    replicasOf,
+    ownersOf: () => [],
+    heirOf: () => undefined,
+    isNodeLeaving: () => false,
+    ...trust,
+  }
 
   async function ask(from: string, node: string, path: string, init?: RequestInit): Promise<Response> {
     if (states[node] === 'asleep') await new Promise(() => {})
