@@ -65,13 +65,14 @@ export class ResultPlans {
       throw thrown
     }
     const { id, description, submittedAtMs } = job
-    if (job.sealed !== undefined) throw new RoostError('JOB_SEALED', job.sealed)
     const events = job.isStale ? await this.#dependencies.stale.events(submittedIdOf(id)) : undefined
     const local = events?.length === 0 && (await this.#fromBackups(id, attempt, call))
     if (local) return local
     const runsOnce = description?.tasks !== undefined
     const units = await this.unitsOf(id, call.signal, attempt, events, job.description?.service !== undefined)
-    const { here, shared, mounted, directory, snapshot, out = [], results = [] } = description?.stage ?? {}
+    const { here, shared, mounted, directory, snapshot, out: named = [], results = [] } = description?.stage ?? {}
+    // Results can outlive every key to their job. They say themselves which files `stage.out` has named.
+    const out = job.sealed !== undefined && named.length > 0 ? ['**'] : named
     return {
       id,
       submittedAtMs,

@@ -133,7 +133,8 @@ export function submitAndInspectRoutes({ submissions, jobs, sealed, events, loca
     .openapi(routes.input, async (context) => {
       const { id, name } = context.req.valid('param')
       const call = requestOf(context)
-      if (!call.statement) return stream(context, OCTETS, await inputReader.serveWorker(id, name, call))
+      const isWorker = call.caller.via === 'peer' && !call.statement
+      if (isWorker) return stream(context, OCTETS, await inputReader.serveWorker(id, name, call))
       // The node that the owner has asked passes the request on to the job's keepers.
       const isKept = context.req.query('kept') === 'true'
       const reading = isKept ? inputReader.serveOwner(id, name, call) : jobs.ownInput(jobPrefix(id), name, call)
