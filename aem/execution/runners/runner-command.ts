@@ -14,7 +14,7 @@ const SERVED_FIELDS: ReadonlySet<string> = new Set<keyof UnitOrder>([
   ...(['unitId', 'jobId', 'name', 'index', 'count', 'array', 'attempt', 'controller', 'holders', 'owner'] as const),
   ...(['peers', 'leaseMs', 'frozenMsMax', 'cores', 'requestsOneCore', 'memoryBytes', 'seesGpus', 'priority'] as const),
   ...(['run', 'items', 'env', 'envFrom', 'secrets', 'limits', 'isolate', 'inputs', 'folder', 'outputs'] as const),
-  ...(['workdir', 'volumes', 'loans', 'writtenBy', 'revision', 'queue', 'hasFormerDefaults'] as const),
+  ...(['workdir', 'volumes', 'loans', 'writtenBy', 'revision', 'queue', 'hasFormerDefaults', 'keepers'] as const),
 ])
 /** A shorter time limit could expire while a runner is idle. */
 const TIME_LIMIT_MS_MIN = 5_000
