@@ -83,7 +83,7 @@ test("a child reads its parent's encrypted volume, whose key outlives neither jo
   await machine.run('wait', id)
   const { stdout, stderr } = await machine.run('logs', id)
   expect(stdout, stderr).toContain('made-up note')
-  expect(stderr).toContain('has another description')
+  expect(stderr).toContain('as it was first submitted')
 
   const [keyFile] = globSync('{.*/,}**/vault.key', { cwd: machine.home })
   const key = Buffer.from(readFileSync(join(machine.home, keyFile!), 'utf8').trim(), 'base64url')
