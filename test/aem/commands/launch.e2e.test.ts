@@ -42,7 +42,7 @@ test('--each merges results and names failures, and rerun --failed uses the fixe
   expect(await project.sh('cd / && roost rerun @last --failed')).toMatchObject({ status: 0, stdout: '2 of 2\n' })
   expect(project.read('z.txt')).toBe('2 of 2\n')
   expect((await other.run('rerun', same.id)).stderr).toContain('only its owner')
-  await expect(other.ask(`/aem/jobs/${same.id}/inputs/%2Fitems`)).rejects.toThrow(/does not control|only the nodes/)
+  await expect(other.ask(`/aem/jobs/${same.id}/inputs/%2Fitems`)).rejects.toThrow('only its owner may read')
 })
 
 test('rerun --failed uses a corrected line, and reads secrets again', async () => {
