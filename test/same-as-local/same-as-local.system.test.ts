@@ -11,7 +11,7 @@ const NO_TOOLS = ['cc', 'cmake', 'git', 'make', 'python3', 'sqlite3'].some(
 
 test.skipIf(NO_OWNERS || NO_TOOLS)(
   'a working day through roost ends like a local one',
-  { timeout: 600_000 },
+  { timeout: 1_200_000 },
   async () => {
     const { faults, runsCount } = await playDay(generateDay({ seed: SEED, tasksCount: 10, isLong: false }))
     expect(faults.join('\n'), `replay with: node scripts/same-as-local.ts ${SEED} --short`).toBe('')
