@@ -2,6 +2,8 @@
 const LAST_STRETCH_SHARE = 0.25
 /** The share of the consumption that the suspects must have together. Otherwise the machine's owner has caused it. */
 const BLAMED_SHARE = 0.5
+/** A measurement during which more of the room was used up is repeated, because it does not show who used it. */
+const DRIFT_SHARE_MAX = 0.25
 
 interface Reading {
   readonly free: number
@@ -39,10 +41,13 @@ export class Consumption<Item> {
     return !isInLastStretch(reading) && (room < roomBefore / 2 || room > roomBefore * 2)
   }
 
-  /** Takes a measurement, with a reading from after it. One that ends near the reserve would hide the growth that led there. */
-  note(reading: Reading, sizes: ReadonlyMap<Item, number>): void {
-    if (isInLastStretch(reading)) return
-    this.#free = reading.free
+  /**
+   * Takes a measurement, with readings from before and after it. One that ends near the reserve would hide the growth that led
+   * there. What is written during a measurement counts as consumed since, so that it never counts as growth alone.
+   */
+  note(before: Reading, sizes: ReadonlyMap<Item, number>, after: Reading): void {
+    if (isInLastStretch(after) || before.free - after.free > DRIFT_SHARE_MAX * (before.free - before.reserve)) return
+    this.#free = Math.max(before.free, after.free)
     for (const [item, size] of sizes) this.#sizes.set(item, size)
   }
 

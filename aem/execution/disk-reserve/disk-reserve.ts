@@ -156,8 +156,10 @@ export class DiskReserve {
   async #remeasure({ consumption, measure, read }: Resource): Promise<void> {
     this.#isMeasuring = true
     try {
-      const sizes = await measure(this.#dependencies.guests())
-      consumption.note(read(statfsSync(this.#dependencies.root)), sizes)
+      const { root, guests } = this.#dependencies
+      const before = read(statfsSync(root))
+      const sizes = await measure(guests())
+      consumption.note(before, sizes, read(statfsSync(root)))
     } finally {
       this.#isMeasuring = false
     }

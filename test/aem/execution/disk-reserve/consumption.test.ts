@@ -6,7 +6,7 @@ const SHORT = { free: 99, reserve }
 
 function blameAfter(free: number, before: Record<string, number>, now: Record<string, number>): string | undefined {
   const consumption = new Consumption<string>()
-  consumption.note({ free, reserve }, new Map(Object.entries(before)))
+  consumption.note({ free, reserve }, new Map(Object.entries(before)), { free, reserve })
   const suspects = new Map(['a', 'b', 'c'].map((name) => [name, [name, 'cache']]))
   return consumption.blame(SHORT, new Map(Object.entries(now)), suspects)
 }
@@ -33,9 +33,23 @@ test('ignores a measurement that ends near the reserve, and growth that merely t
   consumption.restart(101)
   consumption.add('a')
   expect(blame(2)).toBeUndefined()
-  consumption.note({ free: 110, reserve }, new Map([['a', 90]]))
+  consumption.note({ free: 110, reserve }, new Map([['a', 90]]), { free: 110, reserve })
   expect(blame(91)).toBe('a')
 })
+
+test.each([10, 80])(
+  "does not blame the owner's download on a unit that wrote %i more during its measurement",
+  (late) => {
+    const consumption = new Consumption<string>()
+    consumption.restart(420)
+    consumption.add('a')
+    const [before, after] = [250, 250 - late].map((free) => ({ free, reserve }))
+    const sizes = new Map([['a', 170 + late]])
+    consumption.note(before, new Map([['a', 170]]), after)
+    if (consumption.isStale(after)) consumption.note(after, sizes, after)
+    expect(consumption.blame(SHORT, sizes, new Map([['a', ['a']]]))).toBeUndefined()
+  },
+)
 
 test('wants a measurement whenever the room has halved or doubled, except just above the reserve', () => {
   const consumption = new Consumption()

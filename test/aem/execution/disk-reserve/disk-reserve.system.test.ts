@@ -90,8 +90,9 @@ describe.skipIf(!disk)("another member's job on a small disk", () => {
   })
 
   test("is only suspended while the owner fills the disk, and the owner's jobs still run", async () => {
+    // A job that has only just written most of the disk would share the blame.
     const script =
-      'head -c 250M /dev/zero >kept; echo written; until [ -e go ]; do sleep 0.1; done; wc -c <kept; rm kept'
+      'head -c 250M /dev/zero >kept; sleep 3; echo written; until [ -e go ]; do sleep 0.1; done; wc -c <kept; rm kept'
     const { id } = await guest.json('run', '--detach', ...ON_LENDER, script)
     await until('the job has written its file', async () => (await guest.run('logs', id)).stdout.includes('written'))
     const download = join(disk!.path, 'download')
@@ -99,7 +100,7 @@ describe.skipIf(!disk)("another member's job on a small disk", () => {
     await until('the job is suspended', async () => (await owner.json('node', 'offer')).suspendedCount === 1)
     expect(await owner.run('run', ...ON_LENDER, 'echo mine')).toMatchObject({ status: 0, stdout: 'mine\n' })
     const { id: next } = await guest.json('run', '--detach', ...ON_LENDER, 'true')
-    await until('`why` names the disk', async () => (await guest.run('why', next)).stdout.includes('nearly full'))
+    await expect.poll(async () => (await guest.run('why', next)).stdout, { timeout: 60_000 }).toContain('nearly full')
 
     rmSync(download)
     await until('the job continues', async () => (await owner.json('node', 'offer')).suspendedCount === 0)
