@@ -10,7 +10,7 @@ import { explainKernelKill } from './kernel-kills.ts'
 import { destroyTicket } from './kerberos/index.ts'
 import { blameSuspend } from './machine-sleep.ts'
 import { usedBy } from './metering/index.ts'
-import { DISCARDED_REASON, isDiscarded, mayBeTruncated } from './results/index.ts'
+import { adoptSynced, DISCARDED_REASON, isDiscarded, mayBeTruncated } from './results/index.ts'
 import { endProcesses } from './suspension.ts'
 import { type Remover, signalGroup } from './system/index.ts'
 import type { UnitDirectory } from './unit-directory.ts'
@@ -35,6 +35,11 @@ export class UnitTeardown {
     this.#markEnded(unit)
     const directory = unit.directory!
     const { attached } = unit.order
+    try {
+      adoptSynced(directory)
+    } catch (cause) {
+      this.#log.warn({ unit: unit.order.unitId, cause }, 'failed to take over a unit that has ended without a daemon')
+    }
     let exit = directory.readExit() ?? directory.readVerdict()
     const isReaped = exit !== undefined && exit.kind !== 'vanished'
     if (exit === undefined) {

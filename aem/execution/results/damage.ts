@@ -1,13 +1,16 @@
 import { existsSync, lstatSync } from 'node:fs'
 import { join } from 'node:path'
+import { writeFileAtomicSync } from '../../../lib/common/disk/index.ts'
 import { readSystemFile } from '../../../lib/common/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
-import type { UnitDirectory } from '../unit-directory.ts'
+import { BOOT_ID, type UnitDirectory } from '../unit-directory.ts'
 import type { Sandbox } from './baseline.ts'
 
 /** The empty file that says that everything a unit wrote is on disk (durability.ts). */
 export const FLUSHED = 'flushed'
+/** The file that says the same of a unit that ended without a daemon. It is empty until a daemon writes its boot id into it. */
+const SYNCED = 'synced'
 
 /** Why a unit that `isDiscarded` has failed and has no results. */
 export const DISCARDED_REASON = "it was filling its machine's disk, so its files were deleted"
@@ -26,7 +29,17 @@ export function isFlushed({ path }: Sandbox): boolean {
 
 /** Returns whether the machine has restarted without a flush of the unit, so that its files may be truncated. */
 export function mayBeTruncated(directory: UnitDirectory): boolean {
-  return !isFlushed(directory) && directory.readOrder()?.isFromThisBoot === false
+  if (isFlushed(directory) || directory.readOrder()?.isFromThisBoot !== false) return false
+  return readSystemFile(join(directory.path, SYNCED)) !== BOOT_ID
+}
+
+/**
+ * Takes over a unit that its shim has synced. Call it before changing any of its files: from then on, they are whole only
+ * during this boot, until they are flushed.
+ */
+export function adoptSynced({ path }: UnitDirectory): void {
+  const marker = join(path, SYNCED)
+  if (lstatSync(marker, { throwIfNoEntry: false })?.size === 0) writeFileAtomicSync(marker, BOOT_ID)
 }
 
 /** Throws if a listed file is missing or is shorter than its entry says. */

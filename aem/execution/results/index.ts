@@ -37,7 +37,7 @@ export {
 } from './changes.ts'
 export { isCache, isInCache, walk, type Found, type Visit } from './sandbox-walk.ts'
 export { listsDeclared, SandboxResults, type UnitResults } from './sandbox-results.ts'
-export { DISCARDED_REASON, isDiscarded, mayBeTruncated } from './damage.ts'
+export { adoptSynced, DISCARDED_REASON, isDiscarded, mayBeTruncated } from './damage.ts'
 export { flushUnit } from './durability.ts'
 export { HOME_CACHES, HOME_CREDENTIALS, scratchAmong, scratchPathOf, walkScratch } from './scratch.ts'
 export { Selector } from './selector.ts'

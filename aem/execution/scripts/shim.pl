@@ -171,6 +171,16 @@ sub start_timer {
   $timer;
 }
 
+# The fork server, which ends with its daemon.
+my $server = $$;
+
+# Does what a daemon would: makes an ended unit's files durable, and then says so.
+sub sync_unit {
+  my ($dir) = @_;
+  open my $file, '<', "$dir/exit" or return;
+  syscall(SYS_syncfs, fileno $file) == 0 and make "$dir/synced" and syscall SYS_syncfs, fileno $file;
+}
+
 my $account;
 
 # Runs a unit's command until it exits. Returns only if no process of the unit is left; it can then be called again.
@@ -359,5 +369,7 @@ sub supervise {
   my $itself = $status & 127 || $ignored ? '' : ' itself';
   # The shim may outlive this unit.
   $SIG{TERM} = sub { };
-  put "$dir/exit", "$how $code .$itself\n" and waitpid(-1, WNOHANG) == -1 or exit_now;
+  put "$dir/exit", "$how $code .$itself\n" or exit_now;
+  sync_unit $dir if getppid != $server;
+  waitpid(-1, WNOHANG) == -1 or exit_now;
 }

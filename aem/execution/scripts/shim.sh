@@ -227,3 +227,5 @@ done <"${oom:-/dev/null}" 2>/dev/null
 [ -e "$dir/timeout" ] && how=timeout
 [ -e "$dir/unleased" ] && how=unleased
 echo "$how $status ." 1<>"$dir/exit"
+# Without the daemon that started it, nothing else makes the unit's files durable.
+[ -e "/proc/$PPID" ] || { sync -f "$dir/exit" && true >"$dir/synced" && sync -f "$dir/exit"; }

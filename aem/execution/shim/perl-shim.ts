@@ -35,6 +35,7 @@ const CALLS = {
   SYS_setsid: systemCall('setsid'),
   SYS_sigprocmask: systemCall('rt_sigprocmask'),
   SYS_signalfd: systemCall('signalfd4'),
+  SYS_syncfs: systemCall('syncfs'),
   SYS_timerfd_create: systemCall('timerfd_create'),
   SYS_timerfd_settime: systemCall('timerfd_settime'),
 } as const

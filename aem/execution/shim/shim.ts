@@ -25,6 +25,7 @@ import { SCRIPTS } from '../scripts/index.ts'
  * - `usage`: the resource usage (metering/account.ts), written before `exit`.
  * - `exit`: the exit record, written in one call. An appended line `failed REASON` says why the command never ran,
  *   and `killed KIND REASON` why roost ended it.
+ * - `synced`: the daemon had gone when the unit ended, so the shim has synced the file system (../results/damage.ts).
  *
  * `lease`, `usage` and `exit` are overwritten in place, so they can be written on a full disk.
  *

@@ -12,6 +12,7 @@ const NUMBERS = {
   prlimit64: { x64: 302, arm64: 261, riscv64: 261 },
   rt_sigprocmask: { x64: 14, arm64: 135, riscv64: 135 },
   signalfd4: { x64: 289, arm64: 74, riscv64: 74 },
+  syncfs: { x64: 306, arm64: 267, riscv64: 267 },
   timerfd_create: { x64: 283, arm64: 85, riscv64: 85 },
   timerfd_settime: { x64: 286, arm64: 86, riscv64: 86 },
   setsid: { x64: 112, arm64: 157, riscv64: 157 },

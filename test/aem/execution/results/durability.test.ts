@@ -60,6 +60,16 @@ test('a unit that wrote nothing is not flushed, and its list may be lost', async
   expect(await list()).toEqual([])
 })
 
+test('a unit that its shim has synced is trusted until the machine restarts with its files half changed', async () => {
+  const [synced, adopted] = [await endedUnit({ out: 'out' }), await endedUnit({ out: 'out' })]
+  writeFileSync(join(synced.directory.path, 'synced'), '')
+  writeFileSync(join(adopted.directory.path, 'synced'), 'another')
+  for (const unit of [synced, adopted]) unit.reboot()
+  expect([await synced.recover(), await adopted.recover()]).toMatchObject([{ kind: 'exited' }, { kind: 'vanished' }])
+  await synced.flush()
+  expect(isFlushed(synced.directory)).toBe(true)
+})
+
 test('after a reboot, an exit counts only if the unit was flushed before it', async () => {
   const [flushed, failed] = [await endedUnit({ out: 'out' }), await endedUnit({ out: 'out' })]
   await flushed.flush()
