@@ -319,7 +319,7 @@ const jobRequest: Examples<
   'unit-resize': { type: 'unit-resize', unitId, home: peer, size: { change: -2 }, wish: jobId },
   start: { type: 'start', unitId },
   stop: { type: 'stop', unitId, reason, isOnlyHeld: false },
-  suspend: { type: 'suspend', unitId, isOn: true },
+  suspend: { type: 'suspend', unitId, isOn: true, asOf: 5 },
   signal: { type: 'signal', unitId, signal: 'USR1', wish: jobId },
   'unit-events': { type: 'unit-events', unitId, from: 3 },
   'unit-report': { type: 'unit-report', unitId, home: peer, events: news, record },
@@ -958,6 +958,8 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
     examples: {
       custody: { ...base, type: 'custody', worker: peer, node: other, units: { '1.0': [1, 4] }, untilMs: base.atMs },
       fetched: { ...base, type: 'fetched' },
+      leased: { ...base, type: 'leased', units: [0], leaseMs: 30_000, isClosed: true },
+      suspending: { ...base, type: 'suspending', isOn: true, by: peer, reason: 'by its owner' },
     },
   },
   { name: 'unit-events-1', parse: parseUnitEvent, examples: unitEvent },

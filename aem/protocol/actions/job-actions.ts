@@ -54,8 +54,17 @@ const SPECS = {
     isOpenToAdmins: true,
     isNoOpWhenArchived: true,
   },
-  suspend: { summary: 'Suspend the units of a running job', fields: 'reason?', result: 'Recorded' },
-  resume: { summary: 'Resume a suspended job', fields: 'reason?', result: 'Recorded', isNoOpWhenArchived: true },
+  suspend: {
+    summary: 'Suspend the units of a running job',
+    fields: 'reason?',
+    result: 'Recorded, and confirmed by every node that runs the job',
+  },
+  resume: {
+    summary: 'Resume a suspended job',
+    fields: 'reason?',
+    result: 'Recorded, and confirmed by every node that runs the job',
+    isNoOpWhenArchived: true,
+  },
   signal: { summary: 'Send a signal to running units', fields: 'signal, units?', result: 'Delivered' },
   event: { summary: 'Send an event to the programs of a job', fields: 'name, data?', result: 'Recorded' },
   resize: {

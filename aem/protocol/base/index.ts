@@ -23,6 +23,7 @@ export {
   EVENTS_COUNT_MAX,
   isEventName,
   jobId,
+  LEASE_MS_MIN,
   leaseMs,
   leaseTermsFields,
   type LeaseTerms,

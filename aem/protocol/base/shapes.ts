@@ -30,7 +30,7 @@ const STATEMENT_DEPTH_MAX = 32
 const ATTEMPTS_MAX = 9_999_999
 
 /** The shortest lease. A lease is renewed several times per period, so a shorter one would cause constant renewals. */
-const LEASE_MS_MIN = 1_000
+export const LEASE_MS_MIN = 1_000
 export const leaseMs = shape.integer(LEASE_MS_MIN, 366 * 86_400_000)
 
 /** How a worker treats a unit while its controller is unreachable. Without either field, it kills a leased unit. */

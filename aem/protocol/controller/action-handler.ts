@@ -31,12 +31,13 @@ import {
   ownsJobsOf,
 } from '../model/index.ts'
 import type { Placer } from '../placement/index.ts'
-import { isStopping, type JobContext, type RemovalDeadline } from '../ports/index.ts'
+import { isStopping, unlessStopping, type JobContext, type RemovalDeadline } from '../ports/index.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
 import { cancelMembers, descendantsOf } from './descendants.ts'
 import { appendSentEvent, cancelled, resizeJob } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import { JobUpdater } from './job-updater.ts'
+import { lacksSuspension, sendSuspension, suspensionOutcome } from './suspensions.ts'
 
 /** A request whose signature and permission have been checked. Its event holds no signature, and outlasts the signer's role. */
 interface AuthorizedAction {
@@ -148,27 +149,43 @@ export class ActionHandler {
     this.#requireRunning(owned, jobId)
     if (jobId === owned.id && owned.view.array)
       await this.#changeHold(owned, (view) => (isHoldable(view) ? { type: 'held', by, reason: SUSPENDED } : undefined))
-    for (const job of this.#requireRunning(owned, jobId)) {
-      const isNew = await job.append((view) =>
-        isRunning(view) && !view.suspension?.isOn ? { type: 'suspended', by, reason } : undefined,
-      )
-      if (isNew) job.wakeAll()
-    }
+    await this.#setSuspended(this.#requireRunning(owned, jobId), { isOn: true, by, reason })
     return this.#table.find(jobId)
   }
 
-  protected async resume({ jobId, owned, by }: AuthorizedAction): Promise<JobView> {
-    for (const job of this.#table.targetsOf(owned, jobId)) {
-      const isNew = await job.append((view) =>
-        isRunning(view) && view.suspension?.isOn ? { type: 'resumed', by } : undefined,
-      )
-      if (isNew) job.wakeAll()
-    }
+  protected async resume({ jobId, owned, by, reason = 'by its owner' }: AuthorizedAction): Promise<JobView> {
     if (jobId === owned.id && owned.view.held?.reason === SUSPENDED)
       await this.#changeHold(owned, ({ held, state }) =>
         held?.reason === SUSPENDED && !isFinal(state) ? { type: 'released', by } : undefined,
       )
+    await this.#setSuspended(this.#table.targetsOf(owned, jobId), { isOn: false, by, reason })
     return this.#table.find(jobId)
+  }
+
+  /** Logs the request and carries it out. Throws `PEER_UNREACHABLE` if it stays pending; the monitors then repeat it. */
+  async #setSuspended(jobs: readonly ControlledJob[], request: NonNullable<JobView['suspending']>): Promise<void> {
+    const apply = async (job: ControlledJob): Promise<PeerId[]> => {
+      await job.append((view) => {
+        const { isOn = false } = view.suspending ?? view.suspension ?? {}
+        return isRunning(view) && isOn !== request.isOn ? { type: 'suspending', ...request } : undefined
+      })
+      const awaited = (): UnitView[] =>
+        job.view.suspending && isRunning(job.view) ? job.view.units.filter((unit) => lacksSuspension(job, unit)) : []
+      try {
+        await Promise.all(awaited().map((unit) => sendSuspension(this.#context, job, unit).catch(unlessStopping)))
+        await job.append((view) => suspensionOutcome(job, view))
+      } finally {
+        job.wakeAll()
+      }
+      return awaited().map(({ node }) => node!)
+    }
+    const nodes = [...new Set((await Promise.all(jobs.map(apply))).flat())].map(this.#context.nameOf)
+    if (nodes.length === 0) return
+    const goal = request.isOn ? 'suspended' : 'resumed'
+    throw new RoostError('PEER_UNREACHABLE', `the job is not ${goal} yet: ${nodes.join(', ')} has not confirmed it`, {
+      certain: false,
+      hint: 'the request is recorded, and takes effect when the machine accepts it; `roost ps` shows when it has',
+    })
   }
 
   async #changeHold(job: ControlledJob, decide: Decision): Promise<void> {

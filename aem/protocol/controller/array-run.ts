@@ -288,7 +288,10 @@ export class ArrayRun {
         for (const other of this.active) if (other.view.placement === 'none') other.placing.wake()
       if (type === 'ended' || type === 'placed' || record.isOverLimit) this.#array.placing.wake()
     }
-    const store = { append: (_id: JobId, appended: readonly JobEvent[]) => this.#log.append(element, appended) }
+    const store = {
+      append: (_id: JobId, appended: readonly JobEvent[]) => this.#log.append(element, appended),
+      leaseClosedMs: (_id: JobId, index: number) => this.#ports.controller.jobs.leaseClosedMs?.(id, index),
+    }
     const atMs = events[0]?.atMs ?? Math.floor(runtime.wallMs)
     const submitted = submissionOf(this.#first, { element, atMs })
     const record: ControlledJob = new ControlledJob([submitted, ...events], { store, runtime, sleep, onEvent })

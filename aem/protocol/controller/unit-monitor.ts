@@ -12,6 +12,7 @@ import {
   type UnitView,
 } from '../model/index.ts'
 import { isStopping, retryForever, type JobContext } from '../ports/index.ts'
+import { lacksSuspension, sendSuspension, suspensionOutcome } from './suspensions.ts'
 import { endingOf, isLeased, silentSinceMs, UnitSilence, type SilencePorts } from './unit-silence.ts'
 
 const DEPARTED_POLL_MS = 2_000
@@ -37,11 +38,14 @@ export class UnitMonitor {
   async follow(job: ControlledJob, index: number): Promise<void> {
     const waker = job.following[index]!
     const backoff = new Backoff(this.#context.runtime.rng, REPEAT_BACKOFF)
-    const acknowledged: Acknowledged = { start: false, stop: false, isSuspended: undefined, asOf: undefined }
+    const acknowledged: Acknowledged = { start: false, stop: false, asOf: undefined }
     const { unitId } = job.view.units[index]!
     let silence: UnitSilence | undefined
     let answeredMs = this.#context.runtime.nowMs
     for (;;) {
+      // This unit may be the last that was waited for, by its reply or by its end.
+      if (job.view.suspending)
+        await retryForever(this.#context, job.id, () => job.append((view) => suspensionOutcome(job, view)))
       const unit = job.view.units[index]
       if (isFinal(job.view.state) || !unit || unit.unitId !== unitId || unit.state === 'exited') return
       if (unit.state === 'lost') {
@@ -57,7 +61,7 @@ export class UnitMonitor {
         if (silentSinceMs(job.view, index) !== undefined) await this.#logReturn(job, unit)
         // A stopping daemon still answers after it has announced its departure.
         const restMs = this.#ports.nodes.get(unit.node!)?.state === 'left' ? DEPARTED_POLL_MS : FOLLOW_MS
-        if (isFullyReported(job.view, index, acknowledged)) await waker.wait(restMs)
+        if (isFullyReported(job, index, acknowledged)) await waker.wait(restMs)
         continue
       }
       silence ??= new UnitSilence(this.#ports, job, answeredMs)
@@ -101,12 +105,8 @@ export class UnitMonitor {
           return { lost: `${this.#context.nameOf(node)} did not start the unit: ${reply.reason}` }
         acknowledged.start = true
         return undefined
-      } else if (!ending && unit.state === 'running' && acknowledged.isSuspended !== job.view.suspension?.isOn) {
-        const { isOn } = job.view.suspension!
-        const reply = await this.#context.ask(node, { type: 'suspend', unitId, isOn })
-        if (reply.type === 'refused') return {}
-        acknowledged.isSuspended = isOn
-        return undefined
+      } else if (!ending && lacksSuspension(job, unit)) {
+        return (await sendSuspension(this.#context, job, unit)) ? undefined : {}
       } else if (!ending && unit.state === 'running' && acknowledged.asOf !== job.view.peerListNumber) {
         const peerList = peerListOf(job.view)!
         const reply = await this.#context.ask(node, { type: 'regroup', unitId, ...peerList })
@@ -163,16 +163,16 @@ export interface UnitMonitorPorts extends SilencePorts {
 interface Acknowledged {
   start: boolean
   stop: boolean
-  isSuspended: boolean | undefined
   asOf: number | undefined
   update?: JobView['update']
 }
 
-function isFullyReported(view: JobView, index: number, acknowledged: Acknowledged): boolean {
+function isFullyReported(job: ControlledJob, index: number, acknowledged: Acknowledged): boolean {
+  const { view } = job
   const unit = view.units[index]
   if (!unit) return false
   if (endingOf(view, unit)) return acknowledged.stop
   if (unit.state !== 'running') return true
   if (acknowledged.update !== view.update) return false
-  return acknowledged.isSuspended === view.suspension?.isOn && acknowledged.asOf === view.peerListNumber
+  return !lacksSuspension(job, unit) && !suspensionOutcome(job, view) && acknowledged.asOf === view.peerListNumber
 }

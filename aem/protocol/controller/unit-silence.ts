@@ -5,7 +5,7 @@ import { allocationEndOf, isHeldForCommand, isUnitOver, type JobView, type UnitV
 import type { Placer } from '../placement/index.ts'
 import { unlessStopping, type JobContext, type NodesPort } from '../ports/index.ts'
 import { MAY_STILL_RUN } from './attempt-end.ts'
-import { loweredBound } from './lease-length.ts'
+import { closedLease } from './lease-length.ts'
 import { canMove, describeWait, patienceFor, type Wait } from './patience.ts'
 
 /**
@@ -97,10 +97,10 @@ export class UnitSilence {
     const usual = patienceFor(view, sinceMs, { expiryMs, frozenMs })
     const patience = usual && this.#awaitsUpgrade(unit) ? { ...usual, moveAfterMs: Infinity } : usual
     if (nowMs < endsMs) {
-      if (isExtended && (nowMs - renewedMs >= expiryMs || nowMs - this.#downSinceMs >= graceMs)) {
+      if (this.#isDown(unit) || nowMs - renewedMs >= unit.leaseMs!)
+        await job.append(() => closedLease(job, unit, context.runtime.nowMs)).catch(unlessStopping)
+      if (isExtended && (nowMs - renewedMs >= expiryMs || nowMs - this.#downSinceMs >= graceMs))
         await this.#logWait(unit, sinceMs, { type: 'running', frozenMs, ...patience })
-        await job.append(() => loweredBound(job, unit.index, context.runtime.nowMs)).catch(unlessStopping)
-      }
       return endsMs
     }
     if (denial !== undefined || endingOf(view, unit) || view.retrying || isNodeRemoved(unit.node!)) return undefined

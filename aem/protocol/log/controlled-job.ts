@@ -1,4 +1,4 @@
-import { Mutex, type PeerId, type Plain, type Runtime } from '../../../overlay/index.ts'
+import { Mutex, RoostError, type PeerId, type Plain, type Runtime } from '../../../overlay/index.ts'
 import { Waker, RecentRequests, type JobId, type Sleep, type UnitId } from '../base/index.ts'
 import {
   applyEvent,
@@ -10,9 +10,10 @@ import {
   type JobEventPayload,
   type JobView,
   type JobUpdate,
+  type UnitView,
 } from '../model/index.ts'
 import type { JobStore, KeyedJob } from '../ports/index.ts'
-import { expiryMsOf, ExtendedLeases } from './extended-leases.ts'
+import { expiryMsOf, ExtendedLeases, lengthMsOf } from './extended-leases.ts'
 
 /** Chooses the event to log for a job in the given state, or undefined if none applies any more. */
 export type Decision = (view: JobView) => JobEventPayload | undefined
@@ -23,7 +24,7 @@ export class ControlledJob {
   /** The signed submission, which each worker verifies before it confirms a unit. */
   readonly statement: NonNullable<Plain>
   readonly #body: Plain
-  readonly #store: Pick<JobStore, 'append'>
+  readonly #store: ControlledJobPorts['store']
   readonly #runtime: Runtime
   readonly #onEvent: (event: JobEvent, view: JobView) => void
   readonly #mutex = new Mutex()
@@ -42,6 +43,8 @@ export class ControlledJob {
   isOverLimit = false
   /** For a service: the last reported health in each slot. */
   health: Map<number, CopyHealth & { readonly unitId: UnitId }> | undefined
+  /** What each unit's node was last told about its suspension. */
+  suspensions: Map<UnitId, { readonly isOn: boolean; isConfirmed: boolean }> | undefined
   /** Wakes the placement loop. */
   readonly placing: Waker
   /** Wakes the checkpoint loop, or a service's supervision. */
@@ -51,8 +54,8 @@ export class ControlledJob {
   /** Wakers for the unit monitors, by unit index. */
   readonly following: Waker[]
   /**
-   * When each unit's lease was last renewed. It starts at the load time, which is later than any lease from an earlier
-   * controller.
+   * When each unit's lease was last renewed. Unless the lease is closed, it starts at the load time, which is later than any
+   * lease from an earlier controller.
    */
   readonly #leasedMs: number[]
   /** Created on first use, because most jobs end before they need it. */
@@ -76,12 +79,18 @@ export class ControlledJob {
     this.saving = new Waker(sleep)
     this.#sleep = sleep
     this.following = this.#view.units.map(() => new Waker(sleep))
-    this.#leasedMs = this.#view.units.map(() => runtime.nowMs)
-    if (this.#view.hasExtendedLeases) this.#extended = new ExtendedLeases(this.#view, runtime.nowMs)
+    const { units, hasExtendedLeases } = this.#view
+    const grantedMs = (index: number): number =>
+      (units[index]!.isLeaseClosed && store.leaseClosedMs?.(this.id, index)) || runtime.nowMs
+    // A closed lease may have had less left than a whole one.
+    this.#leasedMs = units.map(({ index, isLeaseClosed, leaseMs = 0, leaseMsMax = 0 }) =>
+      isLeaseClosed ? grantedMs(index) - Math.max(0, leaseMs - leaseMsMax) : runtime.nowMs,
+    )
+    if (hasExtendedLeases) this.#extended = new ExtendedLeases(this.#view, grantedMs)
   }
 
-  /** The leases that last longer than their orders say, if there have been any. */
-  get extended(): Pick<ExtendedLeases, 'boundMs' | 'leftMs'> | undefined {
+  /** What the log says about the units' leases, if it says anything. */
+  get extended(): Pick<ExtendedLeases, 'boundMs'> | undefined {
     return this.#extended
   }
 
@@ -125,7 +134,8 @@ export class ControlledJob {
         view = applyEvent(view, event)
         steps.push({ event, view })
         if (event.type === 'unit-lost') (this.#losing ??= new Set()).add(view.units[event.unit]?.unitId)
-        if (event.type === 'leased') this.#extended?.noteWriting(event, view)
+        if (event.type === 'leased')
+          (this.#extended ??= new ExtendedLeases(this.#view, () => this.#runtime.nowMs)).noteWriting(event, view)
       }
       if (steps.length === 0) return false
       if (this.#isRetired) throw jobNotFound(this.id)
@@ -150,8 +160,7 @@ export class ControlledJob {
   }
 
   #take({ event, view }: { readonly event: JobEvent; readonly view: JobView }): void {
-    if (event.type === 'leased')
-      (this.#extended ??= new ExtendedLeases(this.#view, this.#runtime.nowMs)).noteLogged(event, view)
+    if (event.type === 'leased') this.#extended!.noteLogged(event, view)
     this.#view = view
     this.#trackNewUnits()
     if (event.type === 'unit-lost') this.#losing?.delete(view.units[event.unit]?.unitId)
@@ -163,16 +172,29 @@ export class ControlledJob {
 
   /**
    * Renews a unit's lease, for up to `wantedMs` if the log allows that. Returns the length, or undefined if the unit is
-   * no longer wanted. This is serialised with appends, so a unit cannot be both renewed and declared lost.
+   * no longer wanted. This is serialised with appends, so a unit cannot be both renewed and declared lost. Throws if a closed
+   * lease cannot be reopened.
    */
-  renew(
+  async renew(
     { index, unitId, node }: { index: number; unitId: UnitId; node: PeerId },
     wantedMs: number,
   ): Promise<number | undefined> {
+    const entitled = (view: JobView): UnitView | undefined => {
+      const unit = view.units[index]
+      const isCurrent = unit?.unitId === unitId && unit.node === node && !this.#losing?.has(unitId)
+      return isCurrent && mayHoldLease(view, unit) ? unit : undefined
+    }
+    if (this.#extended?.isClosed(unitId))
+      await this.append((view) => {
+        const unit = entitled(view)
+        // An earlier lease may still be longer than the wanted one.
+        const leftMs = lengthMsOf(this.leaseEndsMs(index) - this.#runtime.nowMs)
+        return unit && { type: 'leased', units: [index], leaseMs: Math.ceil(Math.max(unit.leaseMs!, leftMs, wantedMs)) }
+      })
     return this.#mutex.run(async () => {
-      if (this.#losing?.has(unitId)) return undefined
-      const unit = this.#view.units[index]
-      if (unit?.unitId !== unitId || unit.node !== node || !mayHoldLease(this.#view, unit)) return undefined
+      const unit = entitled(this.#view)
+      if (!unit) return undefined
+      if (this.#extended?.isClosed(unitId)) throw new RoostError('BUSY', 'the lease has just been closed')
       const { nowMs } = this.#runtime
       this.#leasedMs[index] = nowMs
       return Math.max(unit.leaseMs ?? 0, this.#extended?.grant(unitId, wantedMs, nowMs) ?? 0)
@@ -217,7 +239,7 @@ export class ControlledJob {
 }
 
 export interface ControlledJobPorts {
-  readonly store: Pick<JobStore, 'append'>
+  readonly store: Pick<JobStore, 'append' | 'leaseClosedMs'>
   readonly runtime: Runtime
   readonly sleep: Sleep
   readonly onEvent: (event: JobEvent, view: JobView) => void

@@ -8,6 +8,8 @@ interface Lease {
   boundMs: number
   /** When the unit will certainly have stopped, on this controller's clock. */
   endsMs: number
+  /** Whether a successor could find in the log that the lease is not renewed. */
+  isClosed: boolean
 }
 
 /** Returns how long a controller waits until a lease of this length has certainly stopped its unit. */
@@ -15,34 +17,47 @@ export function expiryMsOf(leaseMs: number): number {
   return leaseMs * (1 + LEASE_DRIFT_SHARE) + LEASE_STOP_MS
 }
 
+/** Returns the length of a lease that will have stopped its unit after this wait. */
+export function lengthMsOf(expiryMs: number): number {
+  return Math.max(0, Math.ceil((expiryMs - LEASE_STOP_MS) / (1 + LEASE_DRIFT_SHARE)))
+}
+
 /**
- * A controller's record of the leases of one job that last longer than their orders say.
+ * A controller's record of what the log says about the leases of one job.
  *
  * Renewals are not logged, so a successor cannot know what was granted. The log therefore holds a bound for each unit,
  * which is raised before a longer lease is granted, and a successor waits that long. A lease is never shortened, because
  * the worker may miss the reply.
+ *
+ * The lease of a silent unit is closed in the log, and must be reopened there before it is renewed. A successor then counts
+ * from when its own replica learned that, so that a takeover does not prolong the wait.
  */
 export class ExtendedLeases {
   readonly #leases = new Map<UnitId | undefined, Lease>()
 
-  /** Assumes that a predecessor has just granted the longest leases that it could. */
-  constructor({ units }: JobView, nowMs: number) {
-    for (const { unitId, leaseMsMax: boundMs } of units)
-      if (boundMs !== undefined) this.#leases.set(unitId, { boundMs, endsMs: nowMs + expiryMsOf(boundMs) })
+  /** Assumes that each unit got the longest lease that the log allows at the time that `grantedMs` returns for it. */
+  constructor({ units }: JobView, grantedMs: (index: number) => number) {
+    for (const { index, unitId, leaseMsMax: boundMs, isLeaseClosed: isClosed = false } of units)
+      if (boundMs !== undefined)
+        this.#leases.set(unitId, { boundMs, isClosed, endsMs: grantedMs(index) + expiryMsOf(boundMs) })
   }
 
-  /** Obeys a lower bound before it is written, because a write that seems to fail may count later. */
-  noteWriting({ units, leaseMs }: Leased, view: JobView): void {
+  /** Obeys a stricter rule before it is written, because a write that seems to fail may count later. */
+  noteWriting({ units, leaseMs, isClosed = false }: Leased, view: JobView): void {
     for (const index of units) {
-      const lease = this.#leases.get(view.units[index]?.unitId)
-      if (lease) lease.boundMs = Math.min(lease.boundMs, leaseMs)
+      const unitId = view.units[index]?.unitId
+      this.#leases.set(unitId, {
+        boundMs: Math.min(this.boundMs(unitId), leaseMs),
+        endsMs: this.endsMs(unitId),
+        isClosed: isClosed || this.isClosed(unitId),
+      })
     }
   }
 
-  noteLogged({ units, leaseMs }: Leased, view: JobView): void {
+  noteLogged({ units, leaseMs, isClosed = false }: Leased, view: JobView): void {
     for (const index of units) {
       const unitId = view.units[index]?.unitId
-      this.#leases.set(unitId, { boundMs: leaseMs, endsMs: this.endsMs(unitId) })
+      this.#leases.set(unitId, { boundMs: leaseMs, endsMs: this.endsMs(unitId), isClosed })
     }
   }
 
@@ -50,7 +65,7 @@ export class ExtendedLeases {
   grant(unitId: UnitId, wantedMs: number, nowMs: number): number {
     const lease = this.#leases.get(unitId)
     if (!lease) return 0
-    const leaseMs = Math.floor(Math.min(lease.boundMs, Math.max(wantedMs, this.leftMs(unitId, nowMs))))
+    const leaseMs = Math.floor(Math.min(lease.boundMs, Math.max(wantedMs, lengthMsOf(lease.endsMs - nowMs))))
     lease.endsMs = Math.max(lease.endsMs, nowMs + expiryMsOf(leaseMs))
     return leaseMs
   }
@@ -63,8 +78,7 @@ export class ExtendedLeases {
     return this.#leases.get(unitId)?.endsMs ?? -Infinity
   }
 
-  /** Returns the length of a lease that would end at the same time if it were granted now. */
-  leftMs(unitId: UnitId | undefined, nowMs: number): number {
-    return Math.max(0, Math.ceil((this.endsMs(unitId) - nowMs - LEASE_STOP_MS) / (1 + LEASE_DRIFT_SHARE)))
+  isClosed(unitId: UnitId | undefined): boolean {
+    return this.#leases.get(unitId)?.isClosed === true
   }
 }

@@ -12,4 +12,4 @@ export { logReply, ReplicatedJobLog, type LogCommand, type LogReply } from './re
 export type { LogClient } from './replicated-store.ts'
 export { forgetRestoredUnits, stopRestoredJobs } from './restored-jobs.ts'
 export type { StoredLog } from './local-replicas.ts'
-export { expiryMsOf } from './extended-leases.ts'
+export { expiryMsOf, lengthMsOf } from './extended-leases.ts'

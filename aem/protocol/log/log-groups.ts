@@ -190,6 +190,7 @@ export class LogGroups extends LocalReplicas {
     const isOrigin = (node: PeerId): boolean => name === this.#own || this.nameOf(node) === name
     return {
       self: host.self,
+      nowMs: () => host.runtime.nowMs,
       isGenuine: (event) => isOrigin(event.controller) && matchesStatement(event),
       onOrigin: (origin, jobLog) => {
         if (this.nameOf(origin) === name) this.logs.set(name, jobLog)

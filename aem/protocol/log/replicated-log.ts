@@ -19,6 +19,7 @@ import {
   type JobEvent,
   type Delegation,
 } from '../model/index.ts'
+import { LeaseClosures } from './lease-closures.ts'
 
 /**
  * The Raft state machine that holds one origin's job logs, and the source of truth for those jobs. One member at a time
@@ -38,9 +39,12 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
   readonly #unfinished = new Set<JobId>()
   /** The jobs that are hidden from readers. Commands apply to them as to any other, so that all replicas agree. */
   readonly #forged = new Set<JobId>()
+  /** This is no part of the replicated state. */
+  readonly closures: LeaseClosures
 
   constructor(listeners: LogListeners = {}) {
     this.#listeners = listeners
+    this.closures = new LeaseClosures(listeners.nowMs)
   }
 
   /** The delegation, leader and epoch. Undefined until the log is created. */
@@ -113,6 +117,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
 
   restore(): (chunk: DefinedValue) => void {
     const take = this.#rows.restore()
+    this.closures.forget()
     this.#lengths = undefined
     return (chunk) => {
       take(chunk)
@@ -237,6 +242,7 @@ export class ReplicatedJobLog implements ReplicatedService<LogCommand, LogReply,
 
   #setEvent(id: JobId, eventRow: EventRow): void {
     this.#inspect(id, eventRow.event, eventRow.event.number === 1)
+    this.closures.note(id, eventRow.event)
     this.#rows.set(keyOf(id, eventRow.event.number), eventRow as unknown as DefinedValue)
   }
 
@@ -299,6 +305,8 @@ const HEAD = 'head'
 /** Callbacks from a replica to its node. They must not throw. */
 export interface LogListeners {
   readonly self?: PeerId
+  /** Reads the monotonic clock. */
+  readonly nowMs?: () => number
   /** Called when the replica learns its origin. */
   readonly onOrigin?: (origin: PeerId, jobLog: ReplicatedJobLog) => void
   /** Called with a job's log when the job is removed. */

@@ -48,6 +48,10 @@ export class ReplicatedJobStore implements JobStore {
     return this.#jobLog.log(jobId, number)[0]
   }
 
+  leaseClosedMs(jobId: JobId, index: number): number | undefined {
+    return this.#jobLog.closures.of(jobId, index)
+  }
+
   async list(): Promise<readonly JobId[]> {
     return this.#jobLog.jobs()
   }

@@ -14,6 +14,7 @@ import {
 import { arrived, checkpointed, withKeepers, withoutPending } from './checkpoint-events.ts'
 import { isCustodyEvent, isFinal, type JobEvent, type JobState, type RetryCause, type Silence } from './events.ts'
 import { releaseHeldUnits } from './held-units.ts'
+import { suspendingText } from './event-text.ts'
 import { describeExit } from './exit-text.ts'
 import type { JobView, UnitState, UnitView } from './job-view.ts'
 import { ownUnits, sizeAfter, sizeForRetry } from './size.ts'
@@ -151,9 +152,13 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
       if (!event.silent) return progressed(sizeAfter(next, event))
       return progressed({ ...next, silences: silencesWith(view, { ...event.silent, reason: event.reason }) })
     case 'leased': {
-      const extend = (unit: UnitView): UnitView =>
-        event.units.includes(unit.index) ? { ...unit, leaseMsMax: event.leaseMs } : unit
-      return { ...next, units: view.units.map(extend), hasExtendedLeases: true }
+      const bounded = ({ isLeaseClosed: _wasClosed, ...unit }: UnitView): UnitView => ({
+        ...unit,
+        leaseMsMax: event.leaseMs,
+        ...(event.isClosed && { isLeaseClosed: true }),
+      })
+      const units = view.units.map((unit) => (event.units.includes(unit.index) ? bounded(unit) : unit))
+      return { ...next, units, hasExtendedLeases: true }
     }
     case 'moved': {
       const { reserved, statement } = event
@@ -173,15 +178,12 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
     case 'checkpointed':
     case 'checkpoint-failed':
       return view.description.checkpoint ? checkpointed(next, event) : afterCopy(next, event)
+    case 'suspending':
+      return progressed({ ...next, suspending: { isOn: event.isOn, by: event.by, reason: event.reason } })
     case 'suspended':
-      return {
-        ...next,
-        state: 'suspended',
-        reason: event.reason,
-        suspension: { isOn: true, by: event.by },
-      }
+      return { ...settled(next), state: 'suspended', reason: event.reason, suspension: { isOn: true, by: event.by } }
     case 'resumed':
-      return { ...next, state: 'running', reason: 'resumed', suspension: { isOn: false, by: event.by } }
+      return { ...settled(next), state: 'running', reason: 'resumed', suspension: { isOn: false, by: event.by } }
     case 'custody':
     case 'fetched':
     case 'signalled':
@@ -197,7 +199,7 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
       }
     case 'ended':
       return {
-        ...next,
+        ...settled(next),
         state: event.state,
         reason: event.reason,
         exitCode: event.exitCode,
@@ -271,9 +273,13 @@ function reasonOfArray(array: ArrayProgress, held?: JobView['held']): string {
   return isStalled && array.waitReason ? shorten(`${progress}; ${array.waitReason}`) : progress
 }
 
+function settled({ suspending: _suspending, ...view }: JobView): JobView {
+  return view
+}
+
 /** Resets the state for a new attempt, which also clears any suspension. */
 function requeued(view: JobView, atMs: number): JobView {
-  const { retrying, startedAtMs: _startedAtMs, suspension: _suspension, ...resized } = view
+  const { retrying, startedAtMs: _startedAtMs, suspension: _suspension, ...resized } = settled(view)
   const { growth: _growth, peerListNumber: _peerListNumber, terms: _terms, silences: _silences, ...kept } = resized
   const { count, growth } = sizeForRetry(view, atMs)
   // An owner who restarts a job from its last copy does not want the newer files.
@@ -338,6 +344,10 @@ function progressed(view: JobView): JobView {
   const { cancelling, retrying, silences } = view
   const stop = cancelling ? `being cancelled: ${cancelling.reason}` : retrying && `restarting: ${retrying.reason}`
   if (stop) return { ...view, state, reason: reasonOfStop(stop, silences) }
+  if (view.suspending) {
+    const waiting = silences?.[0]?.reason.split(';')[0] ?? 'waiting for its nodes to confirm'
+    return { ...view, state, reason: shorten(`${suspendingText(view.suspending)}; ${waiting}`) }
+  }
   return { ...view, state, reason: isSuspended ? view.reason : progressOf(view, units) }
 }
 

@@ -48,6 +48,8 @@ export function eventText(event: JobEvent, format: EventFormat): string {
       return updateText(event)
     case 'leased':
       return leaseText(event)
+    case 'suspending':
+      return suspendingText(event)
     case 'kept':
       return keptText(event)
     case 'key-shared':
@@ -119,8 +121,12 @@ function exitText(exit: Extract<JobEvent, { type: 'unit-exited' }>['exit']): str
   return 'reason' in exit ? `${exit.kind}: ${exit.reason}` : exit.kind
 }
 
-export function leaseText({ leaseMs }: { readonly leaseMs: number }): string {
+function leaseText({ leaseMs }: { readonly leaseMs: number }): string {
   return `the job may now run for up to ${Math.ceil(leaseMs / 60_000)} min without contact, before it is frozen or moved`
+}
+
+export function suspendingText({ isOn }: { readonly isOn: boolean }): string {
+  return isOn ? 'being suspended' : 'being resumed'
 }
 
 export function keptText({ keepers, checkpoint }: JobEvent & { readonly type: 'kept' }): string {

@@ -205,9 +205,15 @@ export type JobEventPayload =
     }
   /**
    * From now on, no lease of these units has more than `leaseMs` left. A new controller waits that long before
-   * it gives one up. Clients get a `delayed` event instead.
+   * it gives one up. With `isClosed`, none is renewed before the next such event, so the wait counts from this one. Clients get
+   * an empty `elements` event instead.
    */
-  | { readonly type: 'leased'; readonly units: readonly number[]; readonly leaseMs: number }
+  | {
+      readonly type: 'leased'
+      readonly units: readonly number[]
+      readonly leaseMs: number
+      readonly isClosed?: boolean
+    }
   /**
    * The owner amended the job. `changes` includes all earlier ones, and `wish` is the request id. An element's
    * copy of its array's update has no `statement`. Clients get a `sent` event instead (`public-event.ts`).
@@ -229,7 +235,9 @@ export type JobEventPayload =
   /** The owner blocked the job from placement until it is `released`. */
   | { readonly type: 'held'; readonly by: string; readonly reason: string }
   | { readonly type: 'released'; readonly by: string }
-  /** The owner suspended the job's units until it is `resumed`. */
+  /** The owner has asked to suspend or resume the job. Clients get a `delayed` event instead. */
+  | { readonly type: 'suspending'; readonly isOn: boolean; readonly by: string; readonly reason: string }
+  /** The job's nodes have suspended its units until it is `resumed`. */
   | { readonly type: 'suspended'; readonly by: string; readonly reason: string }
   | { readonly type: 'resumed'; readonly by: string }
   /** A signal from the owner was delivered to these units. */
@@ -423,7 +431,12 @@ const jobEvent = shape.union({
     reason,
     silent: shape.optional(shape.record({ unit: unitIndex, sinceMs: wallMs, frozenAtMs: shape.optional(wallMs) })),
   }),
-  leased: shape.record({ ...base, units: shape.list(unitIndex, NODES_MAX), leaseMs }),
+  leased: shape.record({
+    ...base,
+    units: shape.list(unitIndex, NODES_MAX),
+    leaseMs,
+    isClosed: shape.optional(shape.boolean),
+  }),
   awaited: shape.record({ ...base, job: placedJobId, state: shape.oneOf(...FINAL_STATES, 'running') }),
   updated: shape.record({
     ...base,
@@ -437,6 +450,7 @@ const jobEvent = shape.union({
   eligible: shape.record(base),
   held: shape.record({ ...base, by: shape.peerId, reason }),
   released: shape.record({ ...base, by: shape.peerId }),
+  suspending: shape.record({ ...base, isOn: shape.boolean, by: shape.peerId, reason }),
   suspended: shape.record({ ...base, by: shape.peerId, reason }),
   resumed: shape.record({ ...base, by: shape.peerId }),
   signalled: shape.record({

@@ -12,8 +12,12 @@ export function releaseHeldUnits(view: JobView): JobView {
 }
 
 /** Checks whether a unit must keep running for the command, even though the job is stopping. */
-export function isHeldForCommand({ description, units, suspension }: JobView, { index }: UnitView): boolean {
-  return description.tasks !== undefined && index > 0 && units[0]?.state === 'running' && !suspension?.isOn
+export function isHeldForCommand(
+  { description, units, suspension, suspending }: JobView,
+  { index }: UnitView,
+): boolean {
+  const mayBeSuspended = suspension?.isOn === true || suspending !== undefined
+  return description.tasks !== undefined && index > 0 && units[0]?.state === 'running' && !mayBeSuspended
 }
 
 /** Returns the reason why the remaining units of a job with tasks must stop, if one of its units has ended. */

@@ -70,7 +70,7 @@ export interface JobView extends Resizing {
   readonly terms?: LeaseTerms
   /** The units of this attempt that the controller is waiting for although their nodes do not answer. */
   readonly silences?: readonly (Silence & { readonly reason: string })[]
-  /** Set once the job or one of its elements has had a lease extended. */
+  /** Set once the log has a bound for one of the leases. */
   readonly hasExtendedLeases?: true
   /** The outcomes of the dependencies that are no longer awaited. */
   readonly awaited?: Readonly<Record<JobId, AwaitedState>>
@@ -93,6 +93,8 @@ export interface JobView extends Resizing {
   readonly waitingSinceMs: number
   /** Whether the job is suspended. Absent if this attempt never was. */
   readonly suspension?: { readonly isOn: boolean; readonly by: string }
+  /** A request to suspend or resume the job that its nodes have yet to confirm. */
+  readonly suspending?: { readonly isOn: boolean; readonly by: string; readonly reason: string }
   /** The number of user events in the log, if any. */
   readonly sentCount?: number
   /** The number of usage samples in the log, if any. */
@@ -128,6 +130,8 @@ export interface UnitView {
   readonly leaseMs?: number
   /** The longest that a renewal may last, once the lease has been extended. */
   readonly leaseMsMax?: number
+  /** Set while the lease of a silent unit is not renewed. */
+  readonly isLeaseClosed?: true
   readonly exit?: UnitExit
   /** The last usage recorded in the log. */
   readonly usage?: UnitUsage

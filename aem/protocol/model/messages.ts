@@ -186,8 +186,11 @@ const request = shape.union({
   stop: shape.record({ unitId, reason, isOnlyHeld: shape.optional(shape.boolean) }),
   /** Updates a unit's peer list. Replies `noted` once its programs can read it, or `refused` while it is starting. */
   regroup: shape.record({ unitId, asOf: eventNumber, ...peerListFields }),
-  /** Suspends or resumes a unit. Replies `noted` when done or if it has ended, or `refused` while it is starting. */
-  suspend: shape.record({ unitId, isOn: shape.boolean }),
+  /**
+   * Suspends or resumes a unit, as the log says at event `asOf`. Replies `noted` when done or if it has ended, or `refused` while
+   * it is starting.
+   */
+  suspend: shape.record({ unitId, isOn: shape.boolean, asOf: shape.optional(eventNumber) }),
   /** Accepts the time limit in a signed update tentatively. Replies `noted` once that is on disk, or `refused`. */
   'prepare-limit': shape.record({ unitId, update: statement }),
   /** Says that a tentative time limit is decided. Replies `noted` once the outcome is applied, or `refused`. */

@@ -2,19 +2,19 @@ import type { LeaseTerms } from '../base/index.ts'
 import { isCustodyEvent, type ElementEvent, type JobEvent, type JobEventPayload } from './events.ts'
 import { describeExit } from './exit-text.ts'
 import { unpackResults, isRangeEvent, type LeasedRange } from './ranges.ts'
-import { keptText, leaseText, updateText } from './event-text.ts'
+import { keptText, suspendingText, updateText } from './event-text.ts'
 
 /**
  * Returns a JSON-safe event that any member may see. It omits the signed request and empties the body, which holds the
  * description. Elements that ran in a range get the same events as any others.
- * An update appears as an event that the owner has sent, and an extended lease or a change of keepers as a note.
+ * An update appears as an event that the owner has sent, and a change of keepers as a note.
  */
 export function publicEvent(event: JobEvent): JobEvent {
   if (event.type === 'activated')
     return { type: 'sent', name: 'activated', data: `unit ${event.slot}`, number: event.number, atMs: event.atMs }
   if (event.type === 'key-shared')
     return { type: 'sent', name: 'key-shared', data: '', number: event.number, atMs: event.atMs }
-  if (isRangeEvent(event) || isCustodyEvent(event))
+  if (isRangeEvent(event) || isCustodyEvent(event) || event.type === 'leased')
     return { type: 'elements', events: elementEventsIn(event), number: event.number, atMs: event.atMs }
   if (event.type === 'updated')
     return {
@@ -25,8 +25,8 @@ export function publicEvent(event: JobEvent): JobEvent {
       number: event.number,
       atMs: event.atMs,
     }
-  if (event.type === 'leased')
-    return { type: 'delayed', reason: leaseText(event), number: event.number, atMs: event.atMs }
+  if (event.type === 'suspending')
+    return { type: 'delayed', reason: suspendingText(event), number: event.number, atMs: event.atMs }
   if (event.type === 'kept') return { type: 'delayed', reason: keptText(event), number: event.number, atMs: event.atMs }
   if (event.type === 'elements')
     return { ...event, events: event.events.map((one) => ({ ...one, event: publicEvent(one.event) })) }

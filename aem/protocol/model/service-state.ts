@@ -34,7 +34,7 @@ export function serviceAfter(applied: JobView, event: JobEvent): JobView {
     ...(activeUnit !== undefined && !(hasEnded && event.unit === activeUnit) && { activeUnit }),
     ...(count > 0 && { growth: { sinceMs: event.atMs, reason: 'looking for nodes', ...growth, count } }),
   }
-  if (!isActive(view) || view.suspension?.isOn) return view
+  if (!isActive(view) || view.suspension?.isOn || view.suspending) return view
   const described = units.map((unit) => (isOnStandby(view, unit) ? { ...unit, reason: 'on standby' } : unit))
   return { ...view, units: described, reason: describeService(view) }
 }
@@ -59,7 +59,7 @@ export function withHealth(
   view: JobView,
   reports: ReadonlyMap<number, CopyHealth & { readonly unitId: string }>,
 ): JobView {
-  if (!isActive(view) || view.suspension?.isOn) return view
+  if (!isActive(view) || view.suspension?.isOn || view.suspending) return view
   const units = view.units.map((unit): UnitView => {
     const report = reports.get(unit.index)
     if (!report || report.unitId !== unit.unitId || unit.state !== 'running' || unit.isGivenBack) return unit
@@ -125,7 +125,7 @@ export function replaced(
 /** Returns a snapshot if one is due. The log keeps the previous one, because this write may yet be overwritten. */
 export function compacted(view: JobView): JobEventPayload | undefined {
   const { compactedNumber: keptFrom = 2 } = view
-  if (!isActive(view) || view.lastNumber - keptFrom < SNAPSHOT_EVENTS_COUNT) return undefined
+  if (!isActive(view) || view.suspending || view.lastNumber - keptFrom < SNAPSHOT_EVENTS_COUNT) return undefined
   const units = view.units.map((unit) => ({
     ...withShortReason(unit),
     ...(unit.exit && { exit: withShortReason(unit.exit) }),

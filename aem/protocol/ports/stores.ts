@@ -14,6 +14,8 @@ export interface JobStore {
   read(jobId: JobId, fromNumber: number, count?: number): Promise<readonly JobEvent[]>
   /** Returns the store's in-memory copy of an event, so that the caller can share it instead of keeping its own. */
   held?(jobId: JobId, number: number): JobEvent | undefined
+  /** Returns when this node last saw the lease of a job's or element's unit being closed, by the monotonic clock. */
+  leaseClosedMs?(jobId: JobId, index: number): number | undefined
   list(): Promise<readonly JobId[]>
   /**
    * Confirms that this node was the only writer at the time of the call, or throws `CONTROLLER_SUPERSEDED`. Absent if

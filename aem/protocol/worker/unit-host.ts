@@ -321,9 +321,11 @@ export class UnitHost {
     return (!saving || saving.outcome !== undefined) && this.#kept.discard(unitId)
   }
 
-  async suspend(from: PeerId, { unitId, isOn }: RequestOf<'suspend'>): Promise<JobReply> {
+  async suspend(from: PeerId, { unitId, isOn, asOf = 0 }: RequestOf<'suspend'>): Promise<JobReply> {
     const unit = await this.#find(unitId, from)
     if (unit.hasEnded) return { type: 'noted' }
+    if (asOf < unit.suspensionAsOf) return refused('a later request has arrived first')
+    unit.suspensionAsOf = asOf
     if (unit.status.phase !== 'running') return refused('the unit has not started yet')
     if (unit.isBeingPacked) return refused('the unit is being checkpointed')
     const { launcher } = this.#ports

@@ -58,6 +58,8 @@ export class UnitRecord {
   extendingMs: number | undefined
   /** The last signal that was sent on request, as far as this daemon run knows. */
   lastSignal: string | undefined
+  /** The log position of the last request to suspend or resume the unit. An earlier one may still arrive. */
+  suspensionAsOf = 0
   isKilling = false
   /** Whether the unit has lost its lease or its resources, so that it cannot have a long grace period. */
   isEvicted = false

@@ -28,6 +28,8 @@ const MEMBERS_COUNT = 3
 const SYNC_MS = 2
 
 export interface LogBugs {
+  /** Replicas take a lease for closed an hour before it was. */
+  readonly backdatesClosures?: boolean
   /** The leader treats an append as committed as soon as it is sent. */
   readonly acksBeforeCommit?: boolean
   /** A former leader assumes that it still leads. */
@@ -89,7 +91,9 @@ export class GridLogGroups {
     const jobLogs = new Map<string, ReplicatedJobLog>()
     node.mount(diskWire, timers, () => undefined)
     const parts = (name: string) => {
-      const jobLog = new ReplicatedJobLog()
+      const jobLog = new ReplicatedJobLog({
+        nowMs: () => node.runtime.nowMs - (this.#bugs.backdatesClosures ? 3_600_000 : 0),
+      })
       jobLogs.set(name, jobLog)
       const delayMs = (): number => SYNC_MS * (1 + 0.5 * node.runtime.rng.real())
       const after = (ms: number, run: () => void): void => timers.after(ms, run)

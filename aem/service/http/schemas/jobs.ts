@@ -137,6 +137,10 @@ export const jobSchema = z
     activeUnit: z.int().optional().openapi({ description: 'For a standby service: the index of the active copy.' }),
     sampledCount: z.int().optional(),
     suspension: z.object({ isOn: z.boolean(), by: z.string() }).optional(),
+    suspending: z
+      .object({ isOn: z.boolean(), by: z.string(), reason: z.string() })
+      .optional()
+      .openapi({ description: 'A request to suspend or resume the job that its nodes have yet to confirm.' }),
     growth: z
       .object({ count: z.int(), sinceMs: z.number(), reason: z.string() })
       .optional()

@@ -42,6 +42,10 @@ export const unitSchema = z
     unitId: z.string().max(64).optional(),
     leaseMs: z.number().optional(),
     leaseMsMax: z.number().optional().openapi({ description: 'The longest that an extended lease may last.' }),
+    isLeaseClosed: z
+      .literal(true)
+      .optional()
+      .openapi({ description: 'Its node is silent, so its lease is running out.' }),
     exit: exitSchema.optional(),
     usage: unitUsageSchema.optional(),
     startedAtMs: z.number().optional(),

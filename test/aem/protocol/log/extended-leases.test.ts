@@ -6,7 +6,7 @@ const view = { units: [{ unitId: 'unit' }] }
 const bound = (leaseMs) => ({ type: 'leased', units: [0], leaseMs })
 
 function leasesWith(boundMs) {
-  const leases = new ExtendedLeases(view, 0)
+  const leases = new ExtendedLeases(view, () => 0)
   leases.noteLogged(bound(boundMs), view)
   return leases
 }
@@ -30,7 +30,16 @@ test('a write that has not been confirmed can lower the bound, but not raise it'
   expect(leases.grant('unit', 3 * HOUR_MS, 0)).toBe(HOUR_MS)
 })
 
+test('a write that has not been confirmed can close a lease, but not reopen it', () => {
+  const leases = leasesWith(HOUR_MS)
+  leases.noteWriting({ ...bound(HOUR_MS), isClosed: true }, view)
+  leases.noteWriting(bound(HOUR_MS), view)
+  expect(leases.isClosed('unit')).toBe(true)
+  leases.noteLogged(bound(HOUR_MS), view)
+  expect(leases.isClosed('unit')).toBe(false)
+})
+
 test('a new controller waits for the whole bound', () => {
-  const leases = new ExtendedLeases({ units: [{ unitId: 'unit', leaseMsMax: HOUR_MS }] }, 500)
+  const leases = new ExtendedLeases({ units: [{ unitId: 'unit', leaseMsMax: HOUR_MS }] }, () => 500)
   expect(leases.endsMs('unit')).toBe(500 + expiryMsOf(HOUR_MS))
 })
