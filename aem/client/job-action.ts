@@ -76,7 +76,7 @@ export async function sendJobActionToAll(
     })
     if (!job) return
     context.output.line(await describe(job, grid))
-    if (!parameters.force && (job.interruption === 'frozen' || job.interruption === 'out-of-contact'))
+    if (!parameters.force && !job.isStale && (job.interruption === 'frozen' || job.interruption === 'out-of-contact'))
       context.output.progress(
         `${shortId(id)} is on a machine that is out of contact, so this has yet to take effect there; ${action === 'cancel' ? 'if it is gone for good, add --force' : `see \`roost why ${shortId(id)}\``}`,
         'warning',

@@ -20,10 +20,10 @@ export function examples(...commands: readonly string[]): string {
   return ['\nExamples:', ...commands].join('\n  roost ')
 }
 
-/** Returns the context for a command that only shows jobs, and so can do without their controllers. */
-export async function forViewing(context: CommandContext): Promise<CommandContext> {
+/** Returns a context for looking at jobs, which can do without their controllers. */
+export async function forViewing(context: CommandContext, verb = 'showing'): Promise<CommandContext> {
   const { acceptingStale } = await import('../../lib/terminal/index.ts')
-  const warning = "a job's controller cannot be reached; showing what this machine has, which may be out of date"
+  const warning = `a job's controller cannot be reached; ${verb} what this machine has, which may be out of date`
   return acceptingStale(context, { plugin: 'aem', warning })
 }
 

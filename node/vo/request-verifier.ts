@@ -33,6 +33,7 @@ const STORED_REQUEST_MS: ReadonlyMap<string, number> = new Map([
   ['job.children', 366 * DAY_MS],
   ['job.modify', 366 * DAY_MS],
   ['job.update', 366 * DAY_MS],
+  ['job.cancel', 366 * DAY_MS],
   [VOLUME_GRANT_ACTION, VOLUME_GRANT_MS],
 ])
 

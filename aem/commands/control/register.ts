@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { examples, JOB, wholeNumber, anyWholeNumber, withJobFilters } from '../arguments.ts'
+import { forViewing, examples, JOB, wholeNumber, anyWholeNumber, withJobFilters } from '../arguments.ts'
 import type { ActionOptions } from './selection.ts'
 import type { AttachOptions } from './attach.ts'
 import type { UpdateRequest } from '../../client/index.ts'
@@ -16,7 +16,7 @@ export function registerControl(program: Command, context: CommandContext): void
     .option('--reason <text>', 'a reason to record in the job log')
     .option('--force', 'do not wait for machines that are down, although the job may still be running there')
     .action(async (jobs: string[], options: ActionOptions) =>
-      (await import('./cancel.ts')).cancel(context, jobs, options),
+      (await import('./cancel.ts')).cancel(await forViewing(context, 'using'), jobs, options),
     )
   withSelection(program.command('hold'))
     .description('prevent queued jobs from starting')
@@ -47,7 +47,7 @@ export function registerControl(program: Command, context: CommandContext): void
   program
     .command('requeue')
     .description('stop running jobs and queue them again')
-    .addHelpText('after', '\nThis uses no retry, and does not wait for a silent machine.')
+    .addHelpText('after', '\nThis uses no retry. On a silent machine, it waits for the lease to end.')
     .addHelpText('after', examples('job requeue @last'))
     .argument('<jobs...>', JOB)
     .action(async (jobs: string[]) => (await import('./hold.ts')).requeue(context, jobs))

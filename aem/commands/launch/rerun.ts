@@ -11,6 +11,7 @@ import {
   readDescription,
   RUN_LABELS,
   sandboxFileOf,
+  stateText,
   subsetText,
   volumePathOf,
   type JobFields,
@@ -25,6 +26,7 @@ import {
   shortId,
   type ItemList,
 } from '../../client/index.ts'
+import { forViewing } from '../arguments.ts'
 import { recallExported } from '../exported-variables.ts'
 import { learnRerunsOf, withRunLabels } from '../grid-runs.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
@@ -61,10 +63,12 @@ const DROPPED_FIELDS: ReadonlySet<string> = new Set(['after', 'after-mode', 'beg
 export async function rerun(context: CommandContext, name: string, options: RerunOptions): Promise<void> {
   const { confirm, detach } = options
   const { output } = context
-  const past = await fetchPastJob(context, name)
+  const viewing = await forViewing(context, 'using')
+  const past = await fetchPastJob(viewing, name)
   if (detach && past.description.interactive) throw new RoostError('USAGE', 'an interactive job cannot be detached')
-  if (!isFinal(past.job.state)) output.progress(`job ${shortId(past.job.id)} is still ${past.job.state}`, 'warning')
-  const planned = await planRerun(context, past, options)
+  if (!isFinal(past.job.state))
+    output.progress(`job ${shortId(past.job.id)} is still ${stateText(past.job)}`, 'warning')
+  const planned = await planRerun(past.job.isStale ? viewing : context, past, options)
   if (typeof planned === 'string') {
     output.document({ id: null })
     return output.progress(planned)

@@ -10,7 +10,6 @@ import {
   unitIndex,
   type JobId,
 } from '../base/index.ts'
-import type { JobView } from '../model/index.ts'
 
 /** The rules for one job action, and its entry in the API reference. */
 export interface JobActionSpec {
@@ -25,10 +24,6 @@ export interface JobActionSpec {
   readonly isOpenToAdmins?: true
   /** On an archived job the action succeeds and changes nothing. Other actions fail with `CONFLICT`. */
   readonly isNoOpWhenArchived?: true
-  /** A request that was interrupted may be sent to the next controller, even if it has taken effect. */
-  readonly isIdempotent?: true
-  /** Returns whether the job has applied this request already. If so, a retry is not rejected as a replay. */
-  readonly isApplied?: (job: JobView, requestId: JobId) => boolean
 }
 
 const SPECS = {
@@ -37,7 +32,6 @@ const SPECS = {
     fields: 'reason?, force?',
     result: 'Recorded; complete when the job reaches a final state',
     appliesToReservations: true,
-    isIdempotent: true,
     isOpenToAdmins: true,
     isNoOpWhenArchived: true,
   },
@@ -72,15 +66,11 @@ const SPECS = {
     fields: 'count? | change? | units?',
     result: 'Recorded; complete when the job has no `growth`',
     appliesToReservations: true,
-    isIdempotent: true,
-    isApplied: (job, requestId) => job.resizes?.includes(requestId) === true,
   },
   update: {
     summary: 'Change the time limit of a job, or the resources and priority of a queued one',
     fields: 'revision, changes: { timeMs?, memoryBytes?, cores?, where?, priority?, atOnce? }',
     result: 'Recorded, and accepted by every node that runs the job',
-    isIdempotent: true,
-    isApplied: (job, requestId) => job.update?.wish === requestId,
   },
   modify: {
     summary: 'Change the time of a reservation',

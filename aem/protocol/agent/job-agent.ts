@@ -299,9 +299,17 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#intake!.submitted(verified)
   }
 
-  /** Performs a signed job action. Fails with `JOB_NOT_FOUND`, `DENIED` for another user's job, or `CONFLICT`. */
-  async perform(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    return this.#controllerOf(jobId).actions.perform(action, jobId, statement)
+  /**
+   * Performs a signed job action. Fails with `JOB_NOT_FOUND`, `DENIED` for another user's job, or `CONFLICT`. A request that
+   * `wasKept` by a trusted node may be of any age.
+   */
+  async perform(
+    action: JobAction,
+    jobId: JobId,
+    statement: NonNullable<Plain>,
+    { wasKept = false } = {},
+  ): Promise<JobView> {
+    return this.#controllerOf(jobId).actions.perform(action, jobId, statement, wasKept)
   }
 
   /**

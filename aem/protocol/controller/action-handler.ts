@@ -55,7 +55,9 @@ interface AuthorizedAction {
   readonly requestId: JobId
 }
 
-type BasicAction = Pick<AuthorizedAction, 'jobId' | 'owned' | 'by' | 'isAdmin' | 'reason'>
+type Target = Pick<AuthorizedAction, 'jobId' | 'owned' | 'requestId'>
+/** An action that the controller may also take by itself. */
+type BasicAction = Pick<AuthorizedAction, 'jobId' | 'owned' | 'by' | 'isAdmin' | 'reason'> & Partial<Target>
 
 /** Carries out the actions of `JOB_ACTIONS`, with one method per action. */
 export class ActionHandler {
@@ -73,9 +75,9 @@ export class ActionHandler {
     this.#updater = new JobUpdater(context, ports, table, placer)
   }
 
-  /** Authorises a signed request and applies it. The change is durable when the promise resolves. */
-  perform(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): Promise<JobView> {
-    const request = this.#authorize(action, jobId, statement)
+  /** Authorises a signed request and applies it once. The change is durable when the promise resolves. */
+  perform(action: JobAction, jobId: JobId, statement: NonNullable<Plain>, wasKept = false): Promise<JobView> {
+    const request = this.#authorize(action, jobId, statement, wasKept)
     const ranges = this.#table.arrayRun(request.owned.id)?.ranges
     if (!ranges?.isInUse) return this[action](request)
     if (action === 'cancel' || action === 'hold') return this[action](request).finally(() => ranges.review())
@@ -105,7 +107,7 @@ export class ActionHandler {
       return (await this.#table.arrayRun(job.id)?.cancel(jobId, cancelling)) ?? this.#table.pastElement(jobId)
     let requested = job.view
     await job.append(
-      (view) => cancelled(view, cancelling),
+      once(request, (view) => cancelled(view, cancelling)),
       // A job that only waits has nothing to stop or collect, so it ends in the same write.
       (view) => {
         requested = view
@@ -119,22 +121,25 @@ export class ActionHandler {
     return requested
   }
 
-  protected async hold({ jobId, owned: job, by, isAdmin, reason = 'by its owner' }: BasicAction): Promise<JobView> {
+  protected async hold(request: BasicAction): Promise<JobView> {
+    const { jobId, owned: job, by, isAdmin, reason = 'by its owner', requestId } = request
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'cannot hold a single array element; hold the whole array')
-    await this.#changeHold(job, (view) => {
+    await this.#changeHold(request, (view) => {
       // An admin's hold replaces one that the owner could release, and any hold outlasts a suspension.
       const isStronger = view.held && ((isAdmin && view.held.by !== by) || view.held.reason === SUSPENDED)
       const replacesHold = isStronger && !isFinal(view.state) && !view.cancelling
       return isHoldable(view) || replacesHold ? { type: 'held', by, reason } : undefined
     })
-    if (!job.view.held) throw new RoostError('CONFLICT', `job ${jobId} is not waiting: it is ${job.view.state}`)
+    if (!job.view.held && !job.view.requests?.includes(requestId ?? ''))
+      throw new RoostError('CONFLICT', `job ${jobId} is not waiting: it is ${job.view.state}`)
     return job.view
   }
 
-  protected async release({ jobId, owned: job, by, isAdmin }: AuthorizedAction): Promise<JobView> {
+  protected async release(request: AuthorizedAction): Promise<JobView> {
+    const { jobId, owned: job, by, isAdmin } = request
     if (jobId !== job.id)
       throw new RoostError('CONFLICT', 'cannot release a single array element; release the whole array')
-    await this.#changeHold(job, ({ held, state }) => {
+    await this.#changeHold(request, ({ held, state }) => {
       if (!held || isFinal(state)) return undefined
       if (isAdmin || held.by === by || !this.#ports.isAdmin(held.by)) return { type: 'released', by }
       throw new RoostError('DENIED', `job ${jobId} is held by an admin`, {
@@ -145,30 +150,36 @@ export class ActionHandler {
   }
 
   /** Suspends a job, or the running elements of an array, whose queued elements it holds. */
-  protected async suspend({ jobId, owned, by, reason = 'by its owner' }: AuthorizedAction): Promise<JobView> {
-    this.#requireRunning(owned, jobId)
+  protected async suspend(request: AuthorizedAction): Promise<JobView> {
+    const { jobId, owned, by } = request
+    this.#requireRunning(request)
     if (jobId === owned.id && owned.view.array)
-      await this.#changeHold(owned, (view) => (isHoldable(view) ? { type: 'held', by, reason: SUSPENDED } : undefined))
-    await this.#setSuspended(this.#requireRunning(owned, jobId), { isOn: true, by, reason })
+      await this.#changeHold(request, (view) =>
+        isHoldable(view) ? { type: 'held', by, reason: SUSPENDED } : undefined,
+      )
+    await this.#setSuspended(this.#requireRunning(request), request, true)
     return this.#table.find(jobId)
   }
 
-  protected async resume({ jobId, owned, by, reason = 'by its owner' }: AuthorizedAction): Promise<JobView> {
+  protected async resume(request: AuthorizedAction): Promise<JobView> {
+    const { jobId, owned, by } = request
     if (jobId === owned.id && owned.view.held?.reason === SUSPENDED)
-      await this.#changeHold(owned, ({ held, state }) =>
+      await this.#changeHold(request, ({ held, state }) =>
         held?.reason === SUSPENDED && !isFinal(state) ? { type: 'released', by } : undefined,
       )
-    await this.#setSuspended(this.#table.targetsOf(owned, jobId), { isOn: false, by, reason })
+    await this.#setSuspended(this.#table.targetsOf(owned, jobId), request, false)
     return this.#table.find(jobId)
   }
 
   /** Logs the request and carries it out. Throws `PEER_UNREACHABLE` if it stays pending; the monitors then repeat it. */
-  async #setSuspended(jobs: readonly ControlledJob[], request: NonNullable<JobView['suspending']>): Promise<void> {
+  async #setSuspended(jobs: readonly ControlledJob[], request: AuthorizedAction, isOn: boolean): Promise<void> {
+    const { by, reason = 'by its owner' } = request
+    const decide: Decision = (view) => {
+      const wasOn = (view.suspending ?? view.suspension)?.isOn ?? false
+      return isRunning(view) && wasOn !== isOn ? { type: 'suspending', isOn, by, reason } : undefined
+    }
     const apply = async (job: ControlledJob): Promise<PeerId[]> => {
-      await job.append((view) => {
-        const { isOn = false } = view.suspending ?? view.suspension ?? {}
-        return isRunning(view) && isOn !== request.isOn ? { type: 'suspending', ...request } : undefined
-      })
+      await job.append(once(request, decide))
       const awaited = (): UnitView[] =>
         job.view.suspending && isRunning(job.view) ? job.view.units.filter((unit) => lacksSuspension(job, unit)) : []
       try {
@@ -181,15 +192,16 @@ export class ActionHandler {
     }
     const nodes = [...new Set((await Promise.all(jobs.map(apply))).flat())].map(this.#context.nameOf)
     if (nodes.length === 0) return
-    const goal = request.isOn ? 'suspended' : 'resumed'
+    const goal = isOn ? 'suspended' : 'resumed'
     throw new RoostError('PEER_UNREACHABLE', `the job is not ${goal} yet: ${nodes.join(', ')} has not confirmed it`, {
       certain: false,
       hint: 'the request is recorded, and takes effect when the machine accepts it; `roost ps` shows when it has',
     })
   }
 
-  async #changeHold(job: ControlledJob, decide: Decision): Promise<void> {
-    await job.append(decide)
+  async #changeHold(request: BasicAction, decide: Decision): Promise<void> {
+    const { owned: job } = request
+    await job.append(once(request, decide))
     for (const one of [job, ...this.#table.targetsOf(job, job.id)]) one.placing.wake()
   }
 
@@ -197,15 +209,16 @@ export class ActionHandler {
    * Delivers a signal to all or some running units. Throws `PEER_UNREACHABLE` if a node does not reply; the other units
    * still get the signal.
    */
-  protected async signal({ jobId, requestId, owned, by, body }: AuthorizedAction): Promise<JobView> {
+  protected async signal(request: AuthorizedAction): Promise<JobView> {
+    const { jobId, requestId, by, body } = request
     const { signal, units: wanted } = readSignal(body)
     const silent: PeerId[] = []
-    const jobs = this.#requireRunning(owned, jobId)
+    const jobs = this.#requireRunning(request).filter(({ view }) => !view.requests?.includes(requestId))
     // In a job with tasks, srun passes signals on to the other nodes.
     const selected = wanted ?? (jobs[0]?.view.description.tasks && [0])
     const isSelected = ({ index, state }: UnitView): boolean =>
       state === 'running' && (selected?.includes(index) ?? true)
-    if (wanted !== undefined && !jobs.some(({ view }) => view.units.some(isSelected)))
+    if (wanted !== undefined && !this.#hasLogged(request) && !jobs.some(({ view }) => view.units.some(isSelected)))
       throw new RoostError('CONFLICT', `job ${jobId} has no running unit ${wanted.join(' or ')}`)
     for (const job of jobs) {
       const units: number[] = []
@@ -220,9 +233,10 @@ export class ActionHandler {
       }
       await Promise.all(job.view.units.filter(isSelected).map(sendSignal))
       const signalled = units.toSorted((one, other) => one - other)
-      await job.append((view) =>
-        isFinal(view.state) || signalled.length === 0 ? undefined : { type: 'signalled', by, signal, units: signalled },
-      )
+      const decide: Decision = (view) =>
+        isFinal(view.state) || signalled.length === 0 ? undefined : { type: 'signalled', by, signal, units: signalled }
+      // A repeat must not report success for a signal that some units have missed.
+      await job.append(silent.length > 0 ? decide : once(request, decide))
     }
     if (silent.length > 0)
       throw new RoostError(
@@ -237,10 +251,11 @@ export class ActionHandler {
   }
 
   /** Appends the owner's event to the log of a job, or of each active element of an array. */
-  protected async event({ jobId, owned, by, body }: AuthorizedAction): Promise<JobView> {
-    const payload = { type: 'sent', by, ...readEvent(body) } as const
+  protected async event(request: AuthorizedAction): Promise<JobView> {
+    const { jobId, owned, by, body, requestId } = request
+    const payload = { type: 'sent', by, ...readEvent(body), wish: requestId } as const
     const jobs = this.#table.targetsOf(owned, jobId).filter(({ view }) => !isFinal(view.state))
-    if (jobs.length === 0)
+    if (jobs.length === 0 && !this.#hasLogged(request))
       throw new RoostError('CONFLICT', `job ${jobId} cannot receive events: it has ended or not started`)
     for (const job of jobs) {
       const refusal = await appendSentEvent(job, payload)
@@ -274,36 +289,27 @@ export class ActionHandler {
   }
 
   /** Starts a checkpoint of a running job. */
-  protected async checkpoint({
-    jobId,
-    owned,
-    by,
-    reason = 'requested by the owner',
-  }: AuthorizedAction): Promise<JobView> {
-    return this.#change(owned, jobId, (view) => nextCheckpoint(view, { reason, by }))
+  protected async checkpoint(request: AuthorizedAction): Promise<JobView> {
+    const { by, reason = 'requested by the owner' } = request
+    return this.#change(request, (view) => nextCheckpoint(view, { reason, by }))
   }
 
   /** Starts a checkpoint, after which the job resumes on other nodes. */
-  protected async migrate({
-    jobId,
-    owned,
-    by,
-    body,
-    reason = 'migration requested by the owner',
-  }: AuthorizedAction): Promise<JobView> {
-    const request = { ...readMigration(body), reason, by, sequel: 'elsewhere' } as const
-    return this.#change(owned, jobId, (view) => nextCheckpoint(view, request))
+  protected async migrate(request: AuthorizedAction): Promise<JobView> {
+    const { by, body, reason = 'migration requested by the owner' } = request
+    const migration = { ...readMigration(body), reason, by, sequel: 'elsewhere' } as const
+    return this.#change(request, (view) => nextCheckpoint(view, migration))
   }
 
   /** Restarts a running job from one of its checkpoints. */
-  protected async restart({ jobId, owned, body }: AuthorizedAction): Promise<JobView> {
-    const { checkpoint } = readRestart(body)
-    return this.#change(owned, jobId, (view) => restarted(view, checkpoint))
+  protected async restart(request: AuthorizedAction): Promise<JobView> {
+    const { checkpoint } = readRestart(request.body)
+    return this.#change(request, (view) => restarted(view, checkpoint))
   }
 
   /** Stops a running job and queues it again under the same id. */
-  protected async requeue({ jobId, owned, reason = 'requeued by its owner' }: AuthorizedAction): Promise<JobView> {
-    const after = await this.#change(owned, jobId, (view) => requeued(view, reason))
+  protected async requeue(request: AuthorizedAction): Promise<JobView> {
+    const after = await this.#change(request, (view) => requeued(view, request.reason ?? 'requeued by its owner'))
     // A node that has only just gone silent is not in the log yet.
     const nodes = new Set(after.units.flatMap((unit) => (unit.node && !isUnitOver(unit) ? unit.node : [])))
     if (!after.retrying || after.silences?.length || nodes.size === 0) return after
@@ -311,14 +317,13 @@ export class ActionHandler {
     return { ...after, reason: shorten(`${after.reason}; waiting for ${names} to stop it, or for its lease to end`) }
   }
 
-  #authorize(action: JobAction, jobId: JobId, statement: NonNullable<Plain>): AuthorizedAction {
-    const { appliesToReservations, isApplied, isOpenToAdmins } = JOB_ACTIONS[action]
+  #authorize(action: JobAction, jobId: JobId, statement: NonNullable<Plain>, wasKept: boolean): AuthorizedAction {
+    const { appliesToReservations, isOpenToAdmins } = JOB_ACTIONS[action]
     const owned = this.#table.get(submittedIdOf(jobId))
     if (!owned) throw jobNotFound(jobId)
     const requestId = jobIdOf(statement, this.#context.runtime.crypto)
-    const view = this.#table.view(jobId)
-    const isRetry = view !== undefined && isApplied?.(view, requestId) === true
-    const checked = this.#ports.check(statement, signedNameOf(action), { fresh: !isRetry })
+    const isRepeat = this.#hasLogged({ owned, jobId, requestId })
+    const checked = this.#ports.check(statement, signedNameOf(action), { fresh: !isRepeat && !wasKept })
     const { owner: by, body, adminName } = checked
     const signed = readActionBody(body)
     if (signed.jobId !== jobId) throw new RoostError('DENIED', 'the signed request is for a different job')
@@ -340,15 +345,23 @@ export class ActionHandler {
     return { jobId, owned, by, isAdmin, reason, body, statement, requestId }
   }
 
-  /** Appends an event to a running job, or to each running element of an array. */
-  async #change(owned: ControlledJob, jobId: JobId, decide: Decision): Promise<JobView> {
-    for (const job of this.#requireRunning(owned, jobId)) if (await job.append(decide)) job.wakeAll()
-    return this.#table.find(jobId)
+  /** Returns whether a request has been applied to its job, or to some of the array's elements. */
+  #hasLogged({ owned, jobId, requestId }: Target): boolean {
+    const views = [this.#table.view(jobId), ...this.#table.targetsOf(owned, jobId).map(({ view }) => view)]
+    return views.some((view) => view?.requests?.includes(requestId))
   }
 
-  #requireRunning(owned: ControlledJob, jobId: JobId): readonly ControlledJob[] {
+  /** Appends an event to a running job, or to each running element of an array. */
+  async #change(target: Target, decide: Decision): Promise<JobView> {
+    for (const job of this.#requireRunning(target)) if (await job.append(once(target, decide))) job.wakeAll()
+    return this.#table.find(target.jobId)
+  }
+
+  /** Returns the running job or elements. A repeat may find none, because the first request has stopped them. */
+  #requireRunning(target: Target): readonly ControlledJob[] {
+    const { owned, jobId } = target
     const running = this.#table.targetsOf(owned, jobId).filter(({ view }) => isRunning(view))
-    if (running.length > 0) return running
+    if (running.length > 0 || this.#hasLogged(target)) return running
     const { state, array } = this.#table.view(jobId) ?? owned.view
     // An array counts as running while its elements are still starting.
     if (array && state === 'running')
@@ -361,6 +374,15 @@ export class ActionHandler {
 
 /** The reason of a hold that `resume` ends. */
 const SUSPENDED = 'the array is suspended'
+
+/** Marks a decision's event with its request, and skips the decision for a job that has logged that request. */
+function once({ requestId }: { readonly requestId?: JobId }, decide: Decision): Decision {
+  if (requestId === undefined) return decide
+  return (view) => {
+    const event = view.requests?.includes(requestId) ? undefined : decide(view)
+    return event && { ...event, wish: requestId }
+  }
+}
 
 function isOnlyWaiting({ state, placement, array, unsaved }: JobView): boolean {
   return !isFinal(state) && placement === 'none' && !array && !unsaved

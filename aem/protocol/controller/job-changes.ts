@@ -1,7 +1,7 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { resized, type Requester } from '../actions/index.ts'
 import type { ControlledJob } from '../log/index.ts'
-import { isFinal, runningUnits, type JobEventPayload, type JobView, type Size } from '../model/index.ts'
+import { isFinal, runningUnits, type JobEventPayload, type JobView, type Requested, type Size } from '../model/index.ts'
 import { JobPolicy, subjectOf, requireWithinQueue } from '../policy/index.ts'
 import type { ControllerDependencies } from './controller-ports.ts'
 
@@ -33,12 +33,13 @@ export async function resizeJob(
 /** Appends a user event to the job log. Returns the reason if the job does not accept it. */
 export async function appendSentEvent(
   job: ControlledJob,
-  payload: JobEventPayload & { type: 'sent' },
+  payload: JobEventPayload & Requested & { type: 'sent' },
 ): Promise<string | undefined> {
+  const isRepeat = ({ requests }: JobView): boolean => requests?.includes(payload.wish ?? '') === true
   const isSent = await job.append((view) =>
-    isFinal(view.state) || (view.sentCount ?? 0) >= SENT_COUNT_MAX ? undefined : payload,
+    isRepeat(view) || isFinal(view.state) || (view.sentCount ?? 0) >= SENT_COUNT_MAX ? undefined : payload,
   )
-  if (isSent) return undefined
+  if (isSent || isRepeat(job.view)) return undefined
   return isFinal(job.view.state)
     ? 'the job has ended'
     : `the job has reached its limit of ${SENT_COUNT_MAX} sent events`

@@ -25,6 +25,9 @@ import { recordAfter, recordsResults } from './result-record.ts'
 import { afterCopy, unsavedAttemptOf, warningsIn } from './saved-files.ts'
 import { restored, serviceAfter } from './service-state.ts'
 
+/** How many of a job's requests are recognised when they are repeated. Repeats follow within seconds. */
+const REQUESTS_COUNT_MAX = 64
+
 /** Derives a job's state from its whole log. Returns undefined for an empty log. */
 export function viewOf(events: readonly JobEvent[]): JobView | undefined {
   let view: JobView | undefined
@@ -44,7 +47,8 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
 }
 
 function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }>): JobView {
-  const next = { ...view, lastNumber: event.number }
+  const requests = event.wish && { requests: [...(view.requests ?? []), event.wish].slice(-REQUESTS_COUNT_MAX) }
+  const next = { ...view, ...requests, lastNumber: event.number }
   switch (event.type) {
     case 'queued': {
       const queued = requeued(withWarning(next, event), event.atMs)

@@ -41,11 +41,17 @@ import { serviceSnapshot, type ServiceSnapshot } from './service-snapshot.ts'
  *
  * A running job can be `resized`. New units go through similar steps: `joining`, then `joined` or `delayed`.
  */
-export type JobEvent = JobEventPayload & {
-  /** The sequence number, starting at 1, without gaps except before a `compacted` event. */
-  readonly number: number
-  /** Unix milliseconds by the controller's clock. Not used to order events. */
-  readonly atMs: number
+export type JobEvent = JobEventPayload &
+  Requested & {
+    /** The sequence number, starting at 1, without gaps except before a `compacted` event. */
+    readonly number: number
+    /** Unix milliseconds by the controller's clock. Not used to order events. */
+    readonly atMs: number
+  }
+
+export type Requested = {
+  /** The id of the signed request that this event applies. A repeat of the request is recognised by it. */
+  readonly wish?: JobId
 }
 
 export type Silence = {
@@ -330,7 +336,7 @@ export function upToEnd(log: readonly JobEvent[]): readonly JobEvent[] {
 
 const reason = shape.text(REASON_CHARS_MAX)
 const warning = shape.optional(reason)
-const base = { number: eventNumber, atMs: wallMs }
+const base = { number: eventNumber, atMs: wallMs, wish: shape.optional(jobId) }
 const ofUnit = { ...base, unit: unitIndex, node: shape.peerId, attempt: attemptNumber }
 
 const elementEvent = shape.record({

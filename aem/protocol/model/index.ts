@@ -50,6 +50,7 @@ export {
   type FinalState,
   type JobEvent,
   type JobEventPayload,
+  type Requested,
   type JobState,
 } from './events.ts'
 export { describeExit } from './exit-text.ts'

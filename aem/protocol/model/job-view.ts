@@ -95,6 +95,8 @@ export interface JobView extends Resizing {
   readonly suspension?: { readonly isOn: boolean; readonly by: string }
   /** A request to suspend or resume the job that its nodes have yet to confirm. */
   readonly suspending?: { readonly isOn: boolean; readonly by: string; readonly reason: string }
+  /** The ids of the latest signed requests that the log has applied. */
+  readonly requests?: readonly JobId[]
   /** The number of user events in the log, if any. */
   readonly sentCount?: number
   /** The number of usage samples in the log, if any. */

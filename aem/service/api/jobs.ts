@@ -1,16 +1,14 @@
 import type { WholeGrid } from '../../../overlay/contract/index.ts'
-import { asRoostError, requireScope, RoostError, type Plain } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
 import {
   hideFailure,
-  JOB_ACTIONS,
   JOB_STATES,
   ownsJobsOf,
   ownUnits,
   readSubmission,
   signedNameOf,
+  splitElement,
   submittedIdOf,
-  type JobAction,
-  type JobId,
   type JobView,
   volumesOf,
   type ControllerPorts,
@@ -28,8 +26,6 @@ import {
   jobSchema,
   ownJob,
   publicJob,
-  signerOf,
-  viewerHeaders,
   withWholeBody,
   type Job,
   type JobList,
@@ -40,6 +36,7 @@ import type { ApiDependencies, ApiRequest } from './context.ts'
 import { earliestOf, listExpiring } from './expiring-results.ts'
 import { withServiceStatus } from './expiry.ts'
 import { interruptionOf, type InterruptionSources } from './interruptions.ts'
+import type { ActionRequest, JobActions } from './job-actions.ts'
 import { storedWithNumber } from './job-numbers.ts'
 import type { JobResolver } from './job-resolver.ts'
 import type { SealedJobs } from './sealed-jobs.ts'
@@ -65,6 +62,7 @@ type Dependencies = Pick<
   | 'remoteJobs'
 > &
   Pick<ControllerPorts, 'heirOf'> & {
+    readonly actions: JobActions
     readonly stale: StaleJobs
     readonly sealed: SealedJobs
     readonly grid: Pick<WholeGrid, 'resolve'>
@@ -247,76 +245,39 @@ export class JobApi {
 
   /** Returns the job description as its owner signed it. */
   async written(prefix: string, call: ApiRequest): Promise<Record<string, unknown>> {
-    const { id } = await this.#resolver.resolve(prefix, call)
-    return ((await this.#ownBody(id, call)) as { readonly description: Record<string, unknown> }).description
+    const { body } = await this.#ownSubmission(prefix, call)
+    return (body as { readonly description: Record<string, unknown> }).description
   }
 
-  /** Returns a job's whole submission, if its owner has signed the request. */
-  async #ownBody(id: JobId, call: ApiRequest): Promise<Plain> {
-    const { readers, remoteJobs, sealed } = this.#dependencies
+  /** Returns a job's whole submission, if its owner has signed the request. It never changes, so any copy of the log will do. */
+  async #ownSubmission(prefix: string, call: ApiRequest): Promise<{ job: Job; body: Plain }> {
+    const { readers, remoteJobs, sealed, stale } = this.#dependencies
+    const stored = call.markStale && (await stale.withoutController(prefix))
+    const { id } = stored ?? (await this.#resolver.resolve(prefix, call))
+    const job = stored ? publicJob(stored) : await remoteJobs.look(id)
     // Another member is refused before any key is asked for.
-    const { owner, submittedBy = owner } = await remoteJobs.look(id)
-    readers.require({ id, owner: submittedBy }, call)
+    readers.require({ id, owner: job.submittedBy ?? job.owner }, call)
     const whole = await sealed.open(id, call)
     readers.require({ id, owner: whole.owner }, call)
-    return whole.body
+    return { job, body: whole.body }
   }
 
   /** Performs a signed job action. Returns the updated job, with its private data only if its owner signed. */
-  async perform(action: JobAction, prefix: string, statement: Uint8Array, call: ApiRequest): Promise<Job> {
-    const { check } = this.#dependencies
-    return this.#opened(await this.#perform(action, prefix, statement, call), call, (owner) =>
-      ownsJobsOf(check(decodeStatement(statement), signedNameOf(action), { fresh: false }), owner),
+  async perform(prefix: string, request: ActionRequest, call: ApiRequest): Promise<Job> {
+    const { check, actions } = this.#dependencies
+    const job = this.#asSeenBy(call, await actions.perform(prefix, request, call))
+    return this.#opened(job, call, (owner) =>
+      ownsJobsOf(check(decodeStatement(request.statement), signedNameOf(request.action), { fresh: false }), owner),
     )
-  }
-
-  async #perform(action: JobAction, prefix: string, statement: Uint8Array, call: ApiRequest): Promise<Job> {
-    const { agent, heirOf, remoteJobs } = this.#dependencies
-    const location = await this.#resolver.resolve(prefix, call)
-    if (location.controller === undefined && !agent.view(submittedIdOf(location.id))) {
-      const past = await agent.find(location.id)
-      if (!JOB_ACTIONS[action].isNoOpWhenArchived) throw new RoostError('CONFLICT', `job ${location.id} has ended`)
-      return this.#asSeenBy(call, publicJob(past))
-    }
-    const signed = decodeStatement(statement)
-    const isOwn = ({ owner }: Job | JobView): boolean => [owner, heirOf?.(owner)].includes(signerOf(signed))
-    const { scopes } = call.caller
-    if (scopes && JOB_ACTIONS[action].isOpenToAdmins && !isOwn(await remoteJobs.look(submittedIdOf(location.id))))
-      requireScope(scopes, 'admin', "changing another member's job")
-    if (location.controller !== undefined) return this.#forward(action, location.id, statement, call)
-    // The target may be in a cell that this controller has not heard from.
-    if (action === 'migrate') await this.#dependencies.controllers.everyNode()
-    try {
-      const view = await agent.perform(action, location.id, signed)
-      const job = isOwn(view) ? ownJob(view) : publicJob(view)
-      return this.#asSeenBy(call, { ...job, ...interruptionOf(view, this.#dependencies) })
-    } catch (thrown) {
-      // Control can pass on at any time, for example to the worker when a job starts. `CANCELLED` leaves the outcome open.
-      const { code } = asRoostError(thrown)
-      const mayRepeat = code === 'CONTROLLER_SUPERSEDED' || (code === 'CANCELLED' && JOB_ACTIONS[action].isIdempotent)
-      if (!mayRepeat || (await this.#resolver.resolve(location.id, call)).controller === undefined) throw thrown
-      return this.#forward(action, location.id, statement, call)
-    }
-  }
-
-  async #forward(action: JobAction, id: JobId, statement: Uint8Array, { caller, signal }: ApiRequest): Promise<Job> {
-    const response = await this.#dependencies.remoteJobs.ask(id, `/jobs/${id}/${action}`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/cbor', ...viewerHeaders(caller) },
-      body: statement as Uint8Array<ArrayBuffer>,
-      signal,
-    })
-    return jobSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
   }
 
   /** Streams an input file to the job's owner. Secrets cannot be read back. */
   async ownInput(prefix: string, name: string, call: ApiRequest): Promise<ReadableStream<Uint8Array>> {
-    const { inputReader, remoteJobs } = this.#dependencies
-    const { id } = await this.#resolver.resolve(prefix, call)
+    const { job, body } = await this.#ownSubmission(splitElement(prefix).submitted, call)
     // A keeper knows the file only by its hash.
-    const input = readSubmission(await this.#ownBody(id, call)).inputs.find((file) => file.name === name)
+    const input = readSubmission(body).inputs.find((file) => file.name === name)
     if (!input) throw new RoostError('RECORD_NOT_FOUND', `the job has no input file ${JSON.stringify(name)}`)
-    return inputReader.readForOwner(await remoteJobs.look(submittedIdOf(id)), input.sha256, call)
+    return this.#dependencies.inputReader.readForOwner(job, input.sha256, call)
   }
 }
 

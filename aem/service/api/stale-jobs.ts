@@ -26,6 +26,7 @@ import {
 } from '../../protocol/index.ts'
 import type { Job } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
+import type { KeptCancellations } from './kept-cancellations.ts'
 import { interruptionOf } from './interruptions.ts'
 
 /** How long a controller that seems to be up may take to answer. It covers a normal failover. */
@@ -33,6 +34,7 @@ const PATIENCE_MS = 4_000
 /** How long the result of asking a controller is reused, because one command makes several requests. */
 const PROBED_MS = 2_000
 const PROBES_COUNT_MAX = 1_000
+const KEPT_REASON = 'being cancelled: this machine keeps the request until the job has a controller again'
 
 type KnownUnit = ReturnType<JobAgent['knownUnits']>[number]
 
@@ -43,6 +45,7 @@ interface Dependencies extends Pick<
   ApiDependencies,
   'self' | 'nodes' | 'agent' | 'launcher' | 'logGroups' | 'remoteJobs'
 > {
+  readonly cancellations: Pick<KeptCancellations, 'of'>
   /** Lists the jobs of which this node holds result backups. */
   backedUpIds(): Promise<readonly JobId[]>
 }
@@ -60,7 +63,10 @@ export class StaleJobs {
    * Returns undefined if the request should go to the controller as usual. Throws if the controller is unreachable and
    * this node has only results of the job, so that the caller falls back to them without a long search.
    */
-  async find(text: string, { markStale }: ApiRequest): Promise<(StoredJob & { staleReason: string }) | undefined> {
+  async find(
+    text: string,
+    { markStale }: Pick<ApiRequest, 'markStale'>,
+  ): Promise<(StoredJob & { staleReason: string }) | undefined> {
     if (!markStale) return undefined
     const { agent, logGroups, backedUpIds } = this.#dependencies
     const { submitted, element } = splitElement(text)
@@ -81,6 +87,13 @@ export class StaleJobs {
     if (!found) throw failure
     markStale()
     return { ...found, staleReason: describeOutage(stored, units[0]?.status.order.controller, this.#dependencies) }
+  }
+
+  /** Returns a job from this node's replica of its log, if no controller answers for it. */
+  async withoutController(text: string): Promise<JobView | undefined> {
+    // Without a replica, the caller's own search says more about the outage.
+    const found = await this.find(text, { markStale: () => {} }).catch(() => undefined)
+    return found && 'view' in found ? found.view : undefined
   }
 
   /** Explains why a job from `find` or `list` has stalled. An array is judged by its elements on this node. */
@@ -160,7 +173,7 @@ export class StaleJobs {
     return probe
   }
 
-  /** Returns a job as its log has it, with the exits of local units that could not be reported. */
+  /** Returns a job as its log has it, with the exits of local units and the cancellation that could not be logged. */
   #viewOf({ log }: StoredLog, id: JobId): JobView {
     const [events, element] = [log.log(submittedIdOf(id), 1), parseElementId(id)?.element]
     const array = viewOf(events.slice(0, 1))?.description.array
@@ -174,7 +187,11 @@ export class StaleJobs {
       return status && (unit.state === 'starting' || unit.state === 'running') ? { ...unit, ...stateOf(status) } : unit
     })
     const exited = units.find((unit, index) => unit.exit && !view.units[index]?.exit)
-    return { ...view, units, ...(exited && view.endedAtMs === undefined && { reason: unrecordedText(exited) }) }
+    if (view.endedAtMs !== undefined) return { ...view, units }
+    const { cancellations } = this.#dependencies
+    const cancelling = cancellations.of(id) ?? cancellations.of(submittedIdOf(id))
+    if (cancelling) return { ...view, units, cancelling, reason: KEPT_REASON }
+    return { ...view, units, ...(exited && { reason: unrecordedText(exited) }) }
   }
 }
 

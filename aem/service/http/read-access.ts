@@ -98,6 +98,7 @@ export function ownJob(view: JobView): Job {
     hasGrants: _hasGrants,
     wraps,
     resizes: _resizes,
+    requests: _requests,
     peerListNumber: _peerListNumber,
     size: _size,
     unsaved: _unsaved,

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { StepService, BackEnd } from '../../execution/index.ts'
 import { submittedIdOf } from '../../protocol/index.ts'
-import { JobApi, JobResolver, SealedJobs, StaleJobs } from '../api/index.ts'
+import { JobActions, JobApi, JobResolver, KeptCancellations, SealedJobs, StaleJobs } from '../api/index.ts'
 import { AbsentHolders } from '../peers/index.ts'
 import { ResultService, SandboxFiles } from '../results/index.ts'
 import { LazySavedFiles } from '../resume/index.ts'
@@ -18,6 +18,8 @@ export interface Data extends Sandboxes {
   readonly stale: StaleJobs
   readonly resolver: JobResolver
   readonly sealed: SealedJobs
+  readonly cancellations: KeptCancellations
+  readonly actions: JobActions
   readonly jobs: JobApi
 }
 
@@ -37,7 +39,9 @@ export function createData(earlier: Earlier): Data {
   const { host, settings, agent, shutdown, units, launcher, logGroups, folders } = earlier
   const { common, controllers, remoteJobs, readers, check, client } = earlier
   const { self, nodes, trust, grid } = host
+  const cancellations = new KeptCancellations(join(host.dataDir, 'cancellations'))
   const stale = new StaleJobs({
+    cancellations,
     self,
     nodes,
     agent,
@@ -48,7 +52,9 @@ export function createData(earlier: Earlier): Data {
   })
   const resolver = new JobResolver({ ...earlier, self, nodes })
   const sealed = new SealedJobs({ ...earlier, self, crypto: host.runtime.crypto })
-  const jobs = new JobApi({ ...earlier, nodes, trust, grid, stale, sealed, heirOf: common.heirOf }, resolver)
+  const { heirOf } = common
+  const actions = new JobActions({ ...earlier, self, nodes, resolver, stale, cancellations, heirOf })
+  const jobs = new JobApi({ ...earlier, nodes, trust, grid, actions, stale, sealed, heirOf }, resolver)
   const results: ResultService = new ResultService({
     host,
     self,
@@ -71,7 +77,17 @@ export function createData(earlier: Earlier): Data {
   })
   shutdown.transfers.defer(() => results.stop())
   const sandboxFiles = new SandboxFiles({ router: results.router, remoteJobs, holders: new AbsentHolders(host) })
-  return { ...createSandboxes(earlier, sealed), results, sandboxFiles, stale, resolver, sealed, jobs }
+  return {
+    ...createSandboxes(earlier, sealed),
+    results,
+    sandboxFiles,
+    stale,
+    resolver,
+    sealed,
+    cancellations,
+    actions,
+    jobs,
+  }
 }
 
 function createSandboxes(earlier: Earlier, sealed: SealedJobs): Sandboxes {

@@ -12,6 +12,8 @@ import type { Parts } from './assemble.ts'
 
 /** How often the secrets of ended jobs and units are looked for. */
 const SECRET_SWEEP_MS = 10_000
+/** A machine that returns may start a cancelled job again, until the cancellation reaches it. */
+const CANCELLATION_DELIVERY = { intervalMs: 2_000, keepsPace: true }
 
 /** Takes up the jobs and units of an earlier run, and opens the scheduler to requests. */
 export async function recover(parts: Parts, ports: JobPorts): Promise<void> {
@@ -24,6 +26,7 @@ export async function recover(parts: Parts, ports: JobPorts): Promise<void> {
   await logGroups.start(env)
   await savedFiles.start()
   await parts.inputSweep.load()
+  await parts.cancellations.load()
 }
 
 /** Starts the work that goes on without requests. */
@@ -36,6 +39,9 @@ export async function startUpkeep(parts: Parts): Promise<void> {
   const tasks = [
     startTask(host, { name: 'job secret removal', intervalMs: SECRET_SWEEP_MS }, (fail) => parts.inputSweep.run(fail)),
     startTask(host, { name: 'unit secret removal', intervalMs: SECRET_SWEEP_MS }, (fail) => unitSecrets.run(fail)),
+    startTask(host, { name: 'job cancellation delivery', ...CANCELLATION_DELIVERY }, (fail) =>
+      parts.actions.deliverKept(fail),
+    ),
     startTask(host, { name: 'job archive trimming', intervalMs: 3_600_000, firstDelayMs: 0 }, () => archive.trim()),
     startTask(host, { name: 'job database reserve', ...LOG_RESERVE }, () =>
       reserveLogSpace(join(host.dataDir, 'database')),

@@ -14,7 +14,8 @@ export function actionRoutes({ jobs }: RouteHandlers) {
     router.openapi(routeOf(action), async (context) => {
       const id = jobPrefix(context.req.valid('param').id)
       const statement = new Uint8Array(await context.req.arrayBuffer())
-      return context.json(await jobs.perform(action, id, statement, requestOf(context)), 200)
+      const wasKept = context.req.query('kept') === 'true'
+      return context.json(await jobs.perform(id, { action, statement, wasKept }, requestOf(context)), 200)
     })
   for (const action of ACTIONS) addRoute(action)
   // The path type of `addRoute` is a union over all actions, so the typed client sees every route.

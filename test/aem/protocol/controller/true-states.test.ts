@@ -57,11 +57,13 @@ async function actDuringFaults(seed: number, options: Partial<GridOptions>): Pro
 describe(TRUE_STATES, () => {
   test.each([2, 3, 5])('in a grid of %i', SLOW, async (machineCount) => {
     const types = new Set<string>()
-    for (const seed of [SEED, SEED + 1]) {
+    const wanted = ['suspended', 'resumed', 'cancelling']
+    // In a small grid, the faults can keep most jobs from starting.
+    for (let seed = SEED; seed < SEED + 2 || (seed < SEED + 20 && !wanted.every((type) => types.has(type))); seed++) {
       const grid = await actDuringFaults(seed, { machineCount, isReplicated: machineCount > 2 })
       for (const id of grid.acknowledged.keys()) for (const { type } of grid.logOf(id)!) types.add(type)
     }
-    expect([...types]).toEqual(expect.arrayContaining(['suspended', 'resumed', 'cancelling']))
+    expect([...types]).toEqual(expect.arrayContaining(wanted))
   })
 
   test.each<[string, Partial<GridOptions>]>([
@@ -121,6 +123,26 @@ test('a suspension that cannot reach the worker fails, stays pending, and takes 
     undefined,
     1,
   ])
+})
+
+test.each([
+  ['requeue', {}, 'retrying'],
+  ['event', { name: 'step' }, 'sent'],
+  ['signal', { signal: 'USR1' }, 'signalled'],
+  ['suspend', {}, 'suspending'],
+] as const)('%s takes effect once, although it is repeated at the next controller', async (action, body, type) => {
+  const { grid, id, origin, controller } = await runningJob()
+  const statement = grid.statement(`job.${action}`, { jobId: id, ...body })
+  const replies = [grid.services.get(controller())!.perform(action, id, statement)]
+  await grid.sim.run(2_000)
+  grid.sign('resume', id, origin)
+  await grid.sim.run(2_000)
+  grid.crash(controller())
+  await grid.sim.run(10_000)
+  replies.push(grid.services.get(controller())!.perform(action, id, statement))
+  await grid.sim.run(2_000)
+  expect(await Promise.all(replies)).toMatchObject([{ id }, { id }])
+  expect(grid.logOf(id)!.filter((event) => event.type === type && !('isOn' in event && !event.isOn))).toHaveLength(1)
 })
 
 describe('the wait for a silent worker', () => {

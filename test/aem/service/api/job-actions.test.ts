@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { JobAction } from '../../../../aem/protocol/index.ts'
-import { JobApi } from '../../../../aem/service/api/jobs.ts'
+import { JobActions } from '../../../../aem/service/api/index.ts'
 import { encodeStatement } from '../../../../aem/service/http/index.ts'
 import { RoostError, type ErrorCode } from '../../../../overlay/index.ts'
 import { peerIds } from '../../../overlay/descriptor/manual-env.ts'
@@ -25,21 +25,19 @@ function perform(action: JobAction, code: ErrorCode, nextController: string | un
     },
   }
   const remoteJobs = { ask: (_: string, path: string) => Promise.reject(new RoostError('CONFLICT', `asked ${path}`)) }
-  const api = new JobApi({ agent, remoteJobs } as never, { resolve: async () => ({ id, controller }) } as never)
-  return api.perform(action, id, statement, { caller: { via: 'socket' } } as never)
+  const resolver = { resolve: async () => ({ id, controller }) }
+  return new JobActions({ agent, remoteJobs, resolver } as never).perform(id, { action, statement }, {
+    caller: { via: 'socket' },
+  } as never)
 }
 
 test.each([
   ['update', 'CANCELLED'],
-  ['resize', 'CANCELLED'],
+  ['signal', 'CANCELLED'],
   ['cancel', 'CANCELLED'],
   ['hold', 'CONTROLLER_SUPERSEDED'],
 ] as const)('%s goes to the next controller after %s', async (action, code) => {
   await expect(perform(action, code, successor)).rejects.toThrow(`asked /jobs/${id}/${action}`)
-})
-
-test('a signal that may have been delivered is not sent again', async () => {
-  await expect(perform('signal', 'CANCELLED', successor)).rejects.toThrow('failed here')
 })
 
 test('an action is not repeated if it was refused, or if control has stayed here', async () => {
