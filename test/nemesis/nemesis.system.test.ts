@@ -23,6 +23,7 @@ const PLANTED = [
   'runs/truncated-output',
   's3/lost-file',
   'sqlite/lost-write',
+  'states/false-state',
 ]
 
 test.skipIf(!canMount() || whyNoNamespaces())('faults lose no work, and planted damage is found', async () => {

@@ -13,6 +13,7 @@ import { rewrites } from './rewrites.ts'
 import { s3 } from './s3.ts'
 import { services } from './services.ts'
 import { sqlite } from './sqlite.ts'
+import { states } from './states.ts'
 import { undelete } from './undelete.ts'
 
 type Workloads = Readonly<Record<string, (context: Context) => Workload | Promise<Workload>>>
@@ -22,6 +23,7 @@ export const WORKLOADS: Workloads = {
   files,
   edits,
   jobs,
+  states,
   quotas,
   s3,
   services,
