@@ -91,7 +91,8 @@ export class Retirement {
     if (report.state === 'active') await vo.admin.setRetiring(id, true)
     if (!force && (report.state === 'active' || moving.length + runningCount > 0))
       return { ...report, state: 'retiring' }
-    const { warnings = [] } = isRevoked ? {} : await membership.revoke({ targets: [id], force: true })
+    const isDead = force && ['dead', 'left'].includes(this.#parts.nodes.get(id)?.state ?? '')
+    const { warnings = [] } = isRevoked ? {} : await membership.revoke({ targets: [id], force: true, isDead })
     this.#seenUp.delete(id)
     const unmoved = moving.length > 0 ? [`--force did not wait for ${moving.join('; ')}`] : []
     return { ...report, state: 'removed', warnings: [...obstacles, ...unmoved, ...report.warnings, ...warnings] }

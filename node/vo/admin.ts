@@ -46,6 +46,7 @@ const ADMIN_KEYS = 'admin-keys'
 interface RevokeOptions {
   readonly drainMs?: number | undefined
   readonly undo?: boolean | undefined
+  readonly isDead?: boolean | undefined
 }
 
 export interface VoAdminDependencies {
@@ -76,7 +77,7 @@ export class VoAdmin {
     return trial.view
   }
 
-  #revocationActs(targets: readonly PeerId[], { drainMs, undo }: RevokeOptions): Act[] {
+  #revocationActs(targets: readonly PeerId[], { drainMs, undo, isDead }: RevokeOptions): Act[] {
     const {
       rosterFile: { roster },
       wallMs,
@@ -85,6 +86,7 @@ export class VoAdmin {
     const act = {
       ...revocationOf(view, targets),
       ...(undo && { keep: [] }),
+      ...(isDead && { isDead }),
       ...(drainMs && { drainUntilMs: wallMs() + drainMs }),
     }
     this.#requireAdminMachine(targets)

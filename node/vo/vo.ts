@@ -178,6 +178,7 @@ export class Vo {
       removed: () => roster.view.removed,
       handovers: () => roster.view.handovers,
       isNodeRemoved: (node) => isNodeRemoved(roster.view, node),
+      isNodeDead: (node) => roster.view.revocations.get(node)?.isDead === true,
     }
   }
 

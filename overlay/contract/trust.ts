@@ -123,4 +123,6 @@ export interface Trust {
   removed?(): ReadonlyMap<string, number>
   /** Returns whether a node has been removed from the grid. A plugin needs this only for listeners of its own. */
   isNodeRemoved?(node: PeerId): boolean
+  /** Returns whether an admin has removed a node by force while it was down, and so declared that it runs nothing. */
+  isNodeDead?(node: PeerId): boolean
 }

@@ -135,6 +135,8 @@ const actShape = shape.union({
     /** The heads of the revoked keys' logs. Only they and their predecessors stay valid. */
     keep: ids,
     drainUntilMs: shape.optional(time),
+    /** The admin declares that these machines run nothing any more. */
+    isDead: shape.optional(shape.boolean),
   }),
   group: shape.record({
     group: matching(isVoName, 'a group name'),

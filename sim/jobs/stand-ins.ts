@@ -54,6 +54,7 @@ export const PLAIN_CONTROLLER = {
   reachedFrom: undefined,
   allNodes: () => undefined,
   isNodeRemoved: () => false,
+  isNodeDead: () => false,
   isNodeLeaving: () => false,
   remoteEnd: rejectUnknownJob,
   remoteProgress: rejectUnknownJob,

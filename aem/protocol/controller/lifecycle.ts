@@ -86,6 +86,7 @@ export class JobLifecycle {
       placer,
       graceMs,
       isNodeRemoved: (node) => ports.isNodeRemoved(node),
+      isNodeDead: (node) => ports.isNodeDead(node),
       onUnitEvents: (job, unit, unitEvents) => this.#reports.applyUnitEvents(job, unit, unitEvents),
       onLost: (job) => inBackground(context, job.id, this.#reports.advance(job)),
     })

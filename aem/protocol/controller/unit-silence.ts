@@ -25,6 +25,7 @@ export interface SilencePorts {
   readonly origin: PeerId
   readonly placer: Pick<Placer, 'hasOtherNode'>
   readonly isNodeRemoved: (node: PeerId) => boolean
+  readonly isNodeDead: (node: PeerId) => boolean
   /** How long a node may be down before its unleased units count as lost. */
   readonly graceMs: number
 }
@@ -240,14 +241,14 @@ export function endingOf(view: JobView, unit: UnitView): { reason: string } | un
   return view.cancelling ?? view.retrying ?? allocationEndOf(view) ?? removal
 }
 
-type Roster = Pick<SilencePorts, 'isNodeRemoved'>
+type Roster = Pick<SilencePorts, 'isNodeRemoved' | 'isNodeDead'>
 
 /** Returns whether the lease must expire before the unit is declared lost. */
 export function isLeased(view: JobView, unit: UnitView, roster: Roster): boolean {
   return unit.leaseMs !== undefined && !isWrittenOff(view, unit, roster)
 }
 
-/** Returns whether a job is cancelled, and somebody has declared that this unit's machine is not coming back. */
-function isWrittenOff({ cancelling }: JobView, { node }: UnitView, { isNodeRemoved }: Roster): boolean {
-  return cancelling !== undefined && (cancelling.isForced === true || isNodeRemoved(node!))
+/** Returns whether somebody has declared a unit's machine dead. For a cancelled job, its removal is enough. */
+function isWrittenOff({ cancelling }: JobView, { node }: UnitView, { isNodeRemoved, isNodeDead }: Roster): boolean {
+  return isNodeDead(node!) || (cancelling !== undefined && (cancelling.isForced === true || isNodeRemoved(node!)))
 }

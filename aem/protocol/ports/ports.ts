@@ -145,6 +145,8 @@ export interface ControllerPorts extends CommonPorts {
   readonly allNodes: () => readonly Pick<NodeInfo, 'id' | 'name' | 'attributes'>[] | undefined
   /** Returns whether a node has been removed from the grid for good. */
   readonly isNodeRemoved: (node: PeerId) => boolean
+  /** Returns whether an admin has declared that a removed node runs nothing, so that its leases do not matter. */
+  readonly isNodeDead: (node: PeerId) => boolean
   /** Returns whether a node is being retired, has been, or has been given up as lost. */
   readonly isNodeLeaving: (node: PeerId) => boolean
   /** Waits for the final state of a remote job. It may reject if the controller is unreachable, and is then retried. */

@@ -88,8 +88,9 @@ export function standingPortsOf({
   trust,
   nodes,
   groups,
-}: Basis['host']): Pick<ControllerPorts, 'isNodeRemoved' | 'isNodeLeaving'> {
+}: Basis['host']): Pick<ControllerPorts, 'isNodeRemoved' | 'isNodeDead' | 'isNodeLeaving'> {
   return {
+    isNodeDead: (node) => trust.isNodeDead?.(node) === true,
     isNodeRemoved: (node) => trust.isNodeRemoved?.(node) === true,
     // A node that a rebuild has given up as lost can return for good.
     isNodeLeaving: (node) =>

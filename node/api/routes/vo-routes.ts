@@ -67,7 +67,8 @@ const permissionsSchema = z.object({ member: refusal, admin: refusal, invite: re
 
 export type PermissionsReport = z.infer<typeof permissionsSchema>
 export type MembersReport = z.infer<typeof membersSchema>
-export type RevokeRequest = z.infer<typeof revokeRequestSchema>
+/** Only a forced removal of a machine that is down sets `isDead`. */
+export type RevokeRequest = z.infer<typeof revokeRequestSchema> & { readonly isDead?: boolean }
 export type RevokeReport = z.infer<typeof revokeSchema>
 export type RenameRequest = z.infer<typeof renameRequestSchema>
 export type RoleRequest = z.infer<typeof roleRequestSchema>

@@ -207,6 +207,17 @@ describe.each<[string, Scene]>([
   })
 })
 
+test('a job moves at once from a machine that is declared dead', async () => {
+  let isDead = false
+  const { grid, node, view, wait } = await silence({ wrapPorts: () => ({ isNodeDead: () => isDead }) })
+  grid.powerLoss(node)
+  await wait(2)
+  expect(view().attempt).toBe(1)
+  isDead = true
+  await wait(0.5)
+  expect(view()).toMatchObject({ state: 'running', attempt: 2 })
+})
+
 test.each(['requeue', 'removal'] as const)('%s moves a job as soon as its lease has ended', async (action) => {
   const { grid, id, origin, node, removed, view, wait } = await silence({
     machineCount: 2 + Number(action === 'requeue'),
