@@ -78,6 +78,15 @@ export class GridEngineCluster implements TestCluster {
     ask('qmod', isOpen ? '-e' : '-d', 'all.q')
   }
 
+  /** Limits the jobs that a user may have, or lifts the limit. */
+  limitJobs(count = 0): void {
+    this.clear()
+    // qconf takes the file's name for that of the configuration.
+    const current = ask('qconf', '-sconf').replace(/^#.*\n/, '')
+    writeFileSync(this.#file('global'), settingsOf(current, { max_u_jobs: String(count) }))
+    ask('qconf', '-Mconf', this.#file('global'))
+  }
+
   jobsOf(beginning: string): JobPhase[] {
     const rows = ask('qstat', '-s', 'prsz', '-g', 'd', '-xml').split('<job_list ').slice(1)
     const phases = { pending: 'waits', running: 'runs', zombie: 'ended' } as const

@@ -33,6 +33,7 @@ export class HtcondorPool implements TestCluster {
   #port = 0
   #resetsCount = 0
   #isOpen = true
+  #jobsCountMax: number | undefined
 
   async start(): Promise<void> {
     this.#port = await findFreePort()
@@ -79,6 +80,13 @@ export class HtcondorPool implements TestCluster {
     else void this.#daemons.end('condor_negotiator', 'SIGKILL')
   }
 
+  /** Limits the jobs that a user may have, or lifts the limit. */
+  async limitJobs(count?: number): Promise<void> {
+    this.#jobsCountMax = count
+    await this.stopController()
+    await this.startController({ forgetful: true })
+  }
+
   jobsOf(beginning: string): JobPhase[] {
     const phases: Readonly<Record<string, JobPhase>> = { 1: 'waits', 5: 'waits', 3: 'ended', 4: 'ended' }
     // A job that ends between the two commands is in both lists.
@@ -105,6 +113,7 @@ export class HtcondorPool implements TestCluster {
     const settings = {
       ...SETTINGS,
       LOCAL_DIR: this.directory,
+      MAX_JOBS_PER_OWNER: this.#jobsCountMax ?? 100_000,
       COLLECTOR_HOST: `127.0.0.1:${this.#port}`,
       // A schedd that has lost its queue would reuse job numbers.
       SCHEDD_CLUSTER_INITIAL_VALUE: 1 + 1_000 * this.#resetsCount,

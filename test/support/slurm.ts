@@ -39,6 +39,8 @@ export class SlurmCluster implements TestCluster {
   hasGpus = false
   /** Whether sacct works, which needs the packages of slurmdbd and MariaDB. Set it before `start`. */
   hasAccounting = false
+  /** More lines for slurm.conf. Set it before `start`. */
+  settings = ''
   readonly #daemons = new ClusterDaemons()
 
   async start(): Promise<void> {
@@ -129,6 +131,7 @@ GresTypes=gpu
 ${nodes.join('\n')}
 PartitionName=main Nodes=${HOSTS.join(',')} Default=YES
 PartitionName=short Nodes=${HOSTS[0]} MaxTime=10
+${this.settings}
 `
     writeFileSync(this.#file('slurm.conf'), settings)
     if (ENFORCES_MEMORY) writeFileSync(this.#file('cgroup.conf'), 'CgroupPlugin=cgroup/v1\nConstrainRAMSpace=yes\n')

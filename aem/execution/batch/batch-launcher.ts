@@ -60,9 +60,14 @@ interface BatchOptions {
   readonly pollMs: number
   /** The delay between TERM and KILL at the time limit. */
   readonly graceMs: number
+  /**
+   * How many listings in a row must say that a queued job cannot start before it is cancelled. Such reasons also appear
+   * for a while after an outage or a change of configuration.
+   */
+  readonly stuckCountMax: number
 }
 
-const BATCH_OPTIONS: BatchOptions = { pollMs: 10_000, graceMs: 5_000 }
+const BATCH_OPTIONS: BatchOptions = { pollMs: 10_000, graceMs: 5_000, stuckCountMax: 30 }
 
 /** How long start-up waits for the batch system before the node advertises no capacity. */
 const FIRST_ANSWER_MS_MAX = 5_000
@@ -379,8 +384,9 @@ export class BatchLauncher implements BackEnd {
       if (hasEnded(unit) || unit.submittedMs >= listing.requestedMs) continue
       const job = listing.jobs.get(unit.label)
       const isWaiting = job?.state === 'queued' && unit.state === 'preparing'
-      if (isWaiting && job.reason !== undefined)
-        this.#cancelQueued(unit, `the batch job would wait forever: ${job.reason}`)
+      unit.stuckCount = isWaiting && job.reason !== undefined ? unit.stuckCount + 1 : 0
+      if (unit.stuckCount >= this.#options.stuckCountMax)
+        this.#cancelQueued(unit, `the batch job would wait forever: ${job!.reason}`)
       else if (isWaiting || job?.state === 'running') unit.missedCount = 0
       else if (++unit.missedCount >= MISSED_MAX) void this.#runLogged(this.#handleMissing(unit, job))
     }

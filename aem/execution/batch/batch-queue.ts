@@ -1,7 +1,8 @@
 import { runProgram } from '../../../lib/common/index.ts'
-import { Mutex, RoostError, type GpuGroup } from '../../../overlay/index.ts'
+import { asRoostError, Mutex, RoostError, type GpuGroup } from '../../../overlay/index.ts'
 import type { BatchJob, BatchRequest, BatchSystem, Cluster, Command, Join, BatchTarget } from './batch-system.ts'
 import { mostPerHost } from './cluster-gpus.ts'
+import { isOnPath } from './recognise.ts'
 import { mebibytesOf } from './systems/index.ts'
 
 /** Timeout for a batch system command. Most of them retry for a while if their server is down. */
@@ -26,7 +27,7 @@ export function labelOf(name: string, task?: number): string {
 
 const TASK_MARK = '#'
 
-/** Runs a batch system's commands. A failure becomes `UNIT_FAILED` with the command's own message. */
+/** Runs a batch system's commands. A failure has the command's own message, and is `BUSY` if it will pass, or else `UNIT_FAILED`. */
 export class BatchQueue {
   readonly #system: BatchSystem
   readonly #target: BatchTarget
@@ -120,6 +121,24 @@ export class BatchQueue {
     return mostPerHost(gpus.read(await this.#run(gpus.command), partition))
   }
 
+  /** Returns why the batch system would refuse a minimal job for good, if it can tell without running one. */
+  async trySubmission(): Promise<string | undefined> {
+    const { forecast } = this.#system
+    try {
+      if (forecast) await this.#run(forecast.ask(this.#target))
+      return undefined
+    } catch (thrown) {
+      const { code, message } = asRoostError(thrown)
+      return code === 'BUSY' ? undefined : message
+    }
+  }
+
+  /** Returns an error that names the commands that are not on the PATH, if there are any. */
+  findMissingPrograms(): RoostError | undefined {
+    const missing = this.#system.programs.filter((program) => !isOnPath(program))
+    return missing.length > 0 ? notOnPath(missing) : undefined
+  }
+
   /** Estimates when a core will be free. The result is advisory, so errors are ignored. */
   async #forecast(): Promise<number | undefined> {
     const { forecast } = this.#system
@@ -135,8 +154,13 @@ export class BatchQueue {
     return this.#mutex.run(() => this.#runNow(command))
   }
 
-  async #runNow({ program, arguments: words, emptyMessage, goneMessage, printsToStderr }: Command): Promise<string> {
-    const options = { env: this.environment, timeoutMs: COMMAND_MS_MAX, outputBytesMax: OUTPUT_BYTES_MAX }
+  async #runNow(command: Command): Promise<string> {
+    const { program, arguments: words, emptyMessage, goneMessage, busyMessage, printsToStderr } = command
+    const options = {
+      env: { ...this.environment, ...command.env },
+      timeoutMs: COMMAND_MS_MAX,
+      outputBytesMax: OUTPUT_BYTES_MAX,
+    }
     const { failure, status, startError, stdout, stderr } = await runProgram(program, words, options)
     if (startError) throw unstartable(program, startError)
     const errorLines = stderr.trim().split('\n')
@@ -145,7 +169,8 @@ export class BatchQueue {
     const diagnostics = (stderr + stdout).trim().slice(0, ERROR_CHARS_MAX)
     if (emptyMessage?.test(diagnostics)) return ''
     const reason = diagnostics || (status === undefined ? failure : `exited with status ${status}`)
-    throw new RoostError('UNIT_FAILED', `${program}: ${reason}`, { certain: false })
+    const isBusy = failure.startsWith('timed out') || busyMessage?.test(stderr + stdout)
+    throw new RoostError(isBusy ? 'BUSY' : 'UNIT_FAILED', `${program}: ${reason}`, { certain: false })
   }
 
   /**
@@ -161,8 +186,12 @@ export class BatchQueue {
 
 function unstartable(program: string, cause: NodeJS.ErrnoException): RoostError {
   if (cause.code !== 'ENOENT') return new RoostError('UNIT_FAILED', `${program}: ${cause.message}`, { cause })
-  return new RoostError('UNIT_FAILED', `${program} is not on the PATH of the daemon`, {
-    cause,
+  return notOnPath([program])
+}
+
+function notOnPath(programs: readonly string[]): RoostError {
+  const subject = `${programs.join(', ')} ${programs.length === 1 ? 'is' : 'are'}`
+  return new RoostError('UNIT_FAILED', `${subject} not on the PATH of the daemon`, {
     hint: "install the batch system's client commands on this machine, and restart the daemon with them on its PATH",
   })
 }

@@ -8,6 +8,8 @@ export interface BatchSystem {
   readonly name: string
   /** A command unique to this system, used to detect it. */
   readonly mark: string
+  /** The commands without which units cannot be submitted, followed or cancelled. */
+  readonly programs: readonly string[]
   /** Prefixes of the daemon's environment variables that the commands need. */
   readonly variables: readonly string[]
   /**
@@ -36,7 +38,7 @@ export interface BatchSystem {
   /** Parses the outputs of the `cluster` commands, in the same order. */
   readCluster(outputs: readonly string[], target: BatchTarget): Cluster
   readonly gpus: GpuQuery
-  /** Estimates when a new one-core job would start. Used while no core is free. */
+  /** Estimates when a new one-core job would start. Used while no core is free, and to try the operator's settings. */
   readonly forecast?: Forecast
 }
 
@@ -72,6 +74,10 @@ export interface Command {
   readonly emptyMessage?: RegExp
   /** Matches an error line that only means that one of the requested jobs has just ended. */
   readonly goneMessage?: RegExp
+  /** Matches the error messages that mean "not now", such as that of a full queue. */
+  readonly busyMessage?: RegExp
+  /** Variables to add to its environment. */
+  readonly env?: Readonly<Record<string, string>>
   /** The command prints its result on stderr. */
   readonly printsToStderr?: true
 }
@@ -115,7 +121,7 @@ export interface BatchJob {
   /** The task number, if the job is part of an array. */
   readonly task?: number
   readonly state: 'queued' | 'running' | 'ended'
-  /** The batch system's reason why the job ended, or why a queued job can never start. */
+  /** The batch system's reason why the job ended, or why a queued job cannot start unless something is changed. */
   readonly reason?: string
   /** The limit that ended the job, if any. */
   readonly end?: 'timeout' | 'oom'

@@ -25,6 +25,8 @@ export interface BatchUnit extends Unit {
   submissionsCount: number
   /** The number of consecutive listings that lacked the job. */
   missedCount: number
+  /** The number of consecutive listings that said that the queued job cannot start. */
+  stuckCount: number
   /** True if this daemon sent the unit TERM or KILL. */
   isStopRequested: boolean
   controlRequests: ControlRequests | undefined
@@ -40,6 +42,7 @@ export function newBatchUnit(order: UnitOrder): BatchUnit {
     submittedMs: Infinity,
     submissionsCount: 0,
     missedCount: 0,
+    stuckCount: 0,
     isStopRequested: false,
     controlRequests: undefined,
   })

@@ -8,8 +8,9 @@ import { BATCH_SYSTEMS } from './systems/index.ts'
  * commands.
  */
 export function recogniseBatchSystem(path = process.env['PATH'] ?? ''): BatchSystem | undefined {
-  const directories = path.split(':').filter(Boolean)
-  return Object.values(BATCH_SYSTEMS).find(({ mark }) =>
-    directories.some((directory) => isExecutable(join(directory, mark))),
-  )
+  return Object.values(BATCH_SYSTEMS).find(({ mark }) => isOnPath(mark, path))
+}
+
+export function isOnPath(program: string, path = process.env['PATH'] ?? ''): boolean {
+  return path.split(':').some((directory) => directory !== '' && isExecutable(join(directory, program)))
 }

@@ -1,16 +1,16 @@
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { BoundedSet } from '../../../overlay/index.ts'
+import { asRoostError, BoundedSet } from '../../../overlay/index.ts'
 import { submittedIdOf } from '../../protocol/index.ts'
 import { labelOf, type BatchQueue, type Listing } from './batch-queue.ts'
-import type { BatchRequest } from './batch-system.ts'
+import type { BatchJob, BatchRequest } from './batch-system.ts'
 import { nameOf, relabel, requestOf, type BatchUnit } from './batch-unit.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { pause } from './pause.ts'
 import { arrayScript } from './script.ts'
 
-/** How many times a reachable batch system must reject a submission before the unit fails. */
+/** How many times in a row a reachable batch system must reject a unit before it fails. */
 const REFUSALS_MAX = 2
 /**
  * Maximum number of pending cancellations. Beyond it the oldest are dropped; those jobs exit by themselves when they
@@ -19,24 +19,30 @@ const REFUSALS_MAX = 2
 const UNWANTED_COUNT_MAX = 10_000
 /** The largest batch array, which fits Slurm's default `MaxArraySize`. */
 const TASKS_COUNT_MAX = 1_000
-/** How long to wait for another item. */
+/** How long to wait for another element of an array. */
 const NEXT_MS = 200
-/** The longest delay for the first item of a batch. */
+/** The longest delay for the first element. */
 const FIRST_MS_MAX = 3_000
 
 /**
  * Submits units to the batch system and cancels withdrawn ones. A failed submission may still have been accepted, so
  * the job is looked up by label before a retry. If there are duplicates, only the first runs the unit (script.ts).
  *
- * Array elements that arrive close together are submitted as one batch array, so that a few submissions fill thousands
- * of cores.
+ * Each job's units form a line, and the lines take turns. Array elements are submitted as batch arrays, so that a few
+ * submissions fill thousands of cores. A refused array is halved, which finds any limit on its size or on the queue. Only
+ * the refusal of a single unit can fail that unit. A full queue is asked once per poll, however many units wait.
  */
 export class Submitter {
   readonly #queue: BatchQueue
   readonly #cluster: ClusterView
   readonly #pollMs: number
   readonly #closing: AbortSignal
-  readonly #elements: Batcher<Submission>
+  readonly #tasksCountMax: number
+  /** By job: the array elements that wait for more to arrive. */
+  readonly #gathering = new Map<string, Submission[]>()
+  /** By job, in the order of their turns. */
+  readonly #lines = new Map<string, Line>()
+  #listing: Listing | undefined
   /** The labels of jobs to cancel. */
   readonly #unwanted = new BoundedSet<string>(UNWANTED_COUNT_MAX)
 
@@ -49,51 +55,103 @@ export class Submitter {
     this.#cluster = cluster
     this.#pollMs = options.pollMs
     this.#closing = options.closing
-    const batching = { countMax: TASKS_COUNT_MAX, closing: options.closing }
-    this.#elements = new Batcher((submissions) => this.#submit(submissions), batching)
+    this.#tasksCountMax = queue.taskVariable === undefined ? 1 : TASKS_COUNT_MAX
   }
 
   /**
-   * Resolves when the batch system has accepted the unit or the unit is stopped, with no timeout. Rejects if the
-   * submission is definitely refused.
+   * Resolves when the batch system has accepted the unit or the unit is stopped, with no timeout. Rejects if the unit is
+   * definitely refused. `isNew` says that it cannot have been submitted before.
    */
-  async submit(unit: BatchUnit, { isNew }: { readonly isNew: boolean }): Promise<void> {
-    const { array, jobId } = unit.order
-    const submission = { unit, isNew }
-    if (array === undefined || this.#queue.taskVariable === undefined) return this.#submit([submission])
-    return this.#elements.add(submittedIdOf(jobId), submission)
+  submit(unit: BatchUnit, { isNew }: { readonly isNew: boolean }): Promise<void> {
+    const { array, jobId, unitId } = unit.order
+    const submission = { unit, doubtedMs: isNew ? -Infinity : performance.now(), done: Promise.withResolvers<void>() }
+    const key = array === undefined ? unitId : submittedIdOf(jobId)
+    if (array === undefined || this.#tasksCountMax === 1) this.#enqueue(key, [submission])
+    else if (this.#gathering.has(key)) this.#gathering.get(key)!.push(submission)
+    else void this.#gather(key, [submission])
+    return submission.done.promise
   }
 
-  async #submit(submissions: readonly Submission[]): Promise<void> {
-    const failures: unknown[] = []
-    let mayBeThere = submissions.some(({ isNew }) => !isNew)
-    for (let units = wantedOf(submissions); units.length > 0 && !this.#closing.aborted; units = wantedOf(submissions)) {
-      const listing = mayBeThere ? await this.#cluster.list() : undefined
-      if (mayBeThere && listing === undefined) {
-        failures.length = 0
-        await pause(this.#pollMs, this.#closing)
-        continue
-      }
-      const missing = units.filter(({ label }) => !listing?.jobs.has(label))
-      if (missing.length === 0) return
-      if (failures.length === REFUSALS_MAX) return this.#submitAlone(missing, failures[0])
-      try {
-        return await this.#queue.submit(await this.#requestFor(missing))
-      } catch (thrown) {
-        failures.push(thrown)
-        mayBeThere = true
-      }
+  async #gather(key: string, submissions: Submission[]): Promise<void> {
+    this.#gathering.set(key, submissions)
+    let seenCount = 0
+    for (let waitedMs = 0; seenCount < submissions.length && waitedMs < FIRST_MS_MAX; waitedMs += NEXT_MS) {
+      seenCount = submissions.length
+      await pause(NEXT_MS, this.#closing)
     }
+    this.#gathering.delete(key)
+    this.#enqueue(key, submissions)
   }
 
-  /**
-   * Submits the elements of a rejected array one by one, in case arrays are disabled. If the first is rejected too, all
-   * fail.
-   */
-  async #submitAlone([first, ...others]: readonly BatchUnit[], refusal: unknown): Promise<void> {
-    if (others.length === 0) throw refusal
-    await this.#submit([{ unit: first!, isNew: true }])
-    for (const unit of others) await this.#submit([{ unit, isNew: true }])
+  #enqueue(key: string, submissions: readonly Submission[]): void {
+    const isIdle = this.#lines.size === 0
+    const line = this.#lines.get(key) ?? { waiting: new Set(), tasksCount: this.#tasksCountMax, refusalsCount: 0 }
+    for (const submission of submissions) line.waiting.add(submission)
+    this.#lines.set(key, line)
+    if (isIdle) void this.#serveLines()
+  }
+
+  /** Gives turns until no line is left. A map's iterator also visits the entries that are added meanwhile. */
+  async #serveLines(): Promise<void> {
+    for (const [key, line] of this.#lines) {
+      let outcome: Outcome = 'continue'
+      while (outcome === 'continue' && !this.#closing.aborted) outcome = await this.#submitNext(line)
+      if (outcome === 'wait') await pause(this.#pollMs, this.#closing)
+      if (this.#closing.aborted) return
+      this.#lines.delete(key)
+      if (line.waiting.size > 0) this.#lines.set(key, line)
+    }
+    this.#cluster.noteRefusal(undefined)
+  }
+
+  async #submitNext(line: Line): Promise<Outcome> {
+    if (!(await this.#dropSettled(line))) return 'wait'
+    const batch = [...line.waiting].slice(0, line.tasksCount)
+    if (batch.length === 0) return 'yield'
+    try {
+      await this.#queue.submit(await this.#requestFor(batch.map(({ unit }) => unit)))
+    } catch (thrown) {
+      return this.#handleRefusal(line, batch, thrown)
+    }
+    for (const submission of batch) settle(line, submission)
+    line.tasksCount = Math.min(2 * line.tasksCount, this.#tasksCountMax)
+    this.#cluster.noteRefusal(undefined)
+    return 'continue'
+  }
+
+  async #handleRefusal(line: Line, batch: readonly Submission[], thrown: unknown): Promise<Outcome> {
+    for (const submission of batch) submission.doubtedMs = performance.now()
+    if (!(await this.#dropSettled(line))) return 'wait'
+    const refused = batch.find((submission) => line.waiting.has(submission))
+    if (refused === undefined) return 'continue'
+    line.tasksCount = Math.ceil(batch.length / 2)
+    if (batch.length > 1) return 'continue'
+    const { code, message } = asRoostError(thrown)
+    if (code === 'BUSY' || hasLiveSibling(refused.unit, this.#listing!)) {
+      line.refusalsCount = 0
+      this.#cluster.noteRefusal(message)
+      return 'wait'
+    }
+    line.refusalsCount++
+    if (line.refusalsCount < REFUSALS_MAX) return 'continue'
+    refused.done.reject(thrown)
+    settle(line, refused)
+    return 'yield'
+  }
+
+  /** Removes the units that were stopped, or that the batch system has. Returns false if it cannot be asked. */
+  async #dropSettled(line: Line): Promise<boolean> {
+    while ([...line.waiting].some(({ doubtedMs }) => doubtedMs > (this.#listing?.requestedMs ?? -Infinity))) {
+      this.#listing = await this.#cluster.list()
+      if (this.#listing !== undefined) continue
+      line.refusalsCount = 0
+      return false
+    }
+    for (const submission of line.waiting) {
+      const { state, label } = submission.unit
+      if (state !== 'preparing' || this.#listing?.jobs.has(label)) settle(line, submission)
+    }
+    return true
   }
 
   async #requestFor(units: readonly BatchUnit[]): Promise<Omit<BatchRequest, 'isSpread'>> {
@@ -129,58 +187,35 @@ export class Submitter {
 
 interface Submission {
   readonly unit: BatchUnit
-  /** True if the unit cannot have been submitted before. */
-  readonly isNew: boolean
+  /** The last time at which the batch system may have got the unit. Only a later listing can tell. */
+  doubtedMs: number
+  readonly done: PromiseWithResolvers<void>
 }
 
-/** Returns the units that are still waiting to start. */
-function wantedOf(submissions: readonly Submission[]): BatchUnit[] {
-  return submissions.flatMap(({ unit }) => (unit.state === 'preparing' ? [unit] : []))
+/** The units of one job that the batch system has yet to accept. */
+interface Line {
+  readonly waiting: Set<Submission>
+  /** How many to submit at once. */
+  tasksCount: number
+  /** How many times in a row the first has been rejected. */
+  refusalsCount: number
 }
 
-/** Collects items that arrive close together under one key, and runs an expensive action once for all of them. */
-class Batcher<Item> {
-  readonly #act: (items: readonly Item[]) => Promise<void>
-  readonly #countMax: number
-  readonly #closing: AbortSignal
-  readonly #groups = new Map<string, Group<Item>>()
+/** Whether a line keeps its turn, gives it up at once, or gives it up after a poll interval. */
+type Outcome = 'continue' | 'yield' | 'wait'
 
-  constructor(
-    act: (items: readonly Item[]) => Promise<void>,
-    { countMax, closing }: { readonly countMax: number; readonly closing: AbortSignal },
-  ) {
-    this.#act = act
-    this.#countMax = countMax
-    this.#closing = closing
-  }
-
-  /** Adds an item. Settles with the action for its batch. */
-  add(key: string, item: Item): Promise<void> {
-    const group = this.#groups.get(key) ?? this.#begin(key)
-    group.items.push(item)
-    if (group.items.length === this.#countMax) this.#groups.delete(key)
-    return group.done
-  }
-
-  #begin(key: string): Group<Item> {
-    const items: Item[] = []
-    const group = { items, done: this.#gather(key, items) }
-    this.#groups.set(key, group)
-    return group
-  }
-
-  async #gather(key: string, items: readonly Item[]): Promise<void> {
-    let seenCount = -1
-    for (let waitedMs = 0; seenCount < items.length && waitedMs < FIRST_MS_MAX; waitedMs += NEXT_MS) {
-      seenCount = items.length
-      await pause(NEXT_MS, this.#closing)
-    }
-    if (this.#groups.get(key)?.items === items) this.#groups.delete(key)
-    await this.#act(items)
-  }
+function settle(line: Line, submission: Submission): void {
+  line.waiting.delete(submission)
+  line.refusalsCount = 0
+  submission.done.resolve()
 }
 
-interface Group<Item> {
-  readonly items: Item[]
-  readonly done: Promise<void>
+/**
+ * Checks whether the batch system holds another element of the unit's array. It has then accepted the same request, so a
+ * refusal comes from a limit, in whatever words the site reports it.
+ */
+function hasLiveSibling({ order }: BatchUnit, { jobs }: Listing): boolean {
+  const prefix = `roost-${submittedIdOf(order.jobId)}`
+  const isLive = ({ name, state }: BatchJob): boolean => state !== 'ended' && name.startsWith(prefix)
+  return order.array !== undefined && [...jobs.values()].some(isLive)
 }

@@ -16,10 +16,11 @@ import { option } from './option.ts'
 const LIST_HOSTS = `hosts=$(qhost -l gpu=0) || exit
 for host in $(echo "$hosts" | awk 'NR > 2 && $1 != "global" { print $1 }'); do qconf -se "$host"; done`
 
-/** The adapter for Grid Engine (Sun's 6.2 and its successors). Uses qsub, qstat, qacct, qdel and qhost. */
+/** The adapter for Grid Engine (Sun's 6.2 and its successors). */
 export const gridengine: BatchSystem = {
   name: 'gridengine',
   mark: 'qhost',
+  programs: ['qsub', 'qstat', 'qacct', 'qdel', 'qhost'],
   variables: ['SGE_'],
   taskVariable: 'SGE_TASK_ID',
   submit: (request, { partition = FIRST_QUEUE, account, options }) => ({
@@ -34,6 +35,8 @@ export const gridengine: BatchSystem = {
       ...options,
       request.script,
     ],
+    // The limits `max_u_jobs` and `max_jobs`.
+    busyMessage: /jobs are allowed per (user|cluster)/,
   }),
   cancel: (ids) => ({ program: 'qdel', arguments: ids }),
   // qstat itself expands `$user` to the caller, so no shell may see it.

@@ -14,14 +14,16 @@ const JOB_FIELDS =
   'ClusterId,ProcId,JobBatchName,JobStatus,NumJobStarts,ExitCode,ExitSignal,HoldReason,HoldReasonCode,LastHoldReason,LastHoldReasonCode'
 const GPU_FIELDS = 'TotalGPUs,GPUs_DeviceName,GPUs_GlobalMemoryMb'
 
-/** The adapter for HTCondor 9 and later. Uses condor_submit, condor_q, condor_history, condor_rm and condor_status. */
+/** The adapter for HTCondor 9 and later. */
 export const htcondor: BatchSystem = {
   name: 'htcondor',
   mark: 'condor_submit',
+  programs: ['condor_submit', 'condor_q', 'condor_history', 'condor_rm', 'condor_status'],
   variables: ['CONDOR_', '_CONDOR_'],
   submit: (request, target) => ({
     program: 'condor_submit',
     arguments: [...descriptionOf(request, target), '-queue', '1'],
+    busyMessage: /MAX_JOBS_(PER_OWNER|SUBMITTED)/,
   }),
   cancel: (ids) => ({ program: 'condor_rm', arguments: ids }),
   jobs: { program: 'condor_q', arguments: ['-json', '-attributes', JOB_FIELDS] },

@@ -11,13 +11,11 @@ import { clusterOf, type Host } from './hosts.ts'
 
 const NOTHING = /no job status to report/
 
-/**
- * The adapter for IBM LoadLeveler 3 and later, with classes as partitions. Uses llsubmit, llq, llcancel, llclass and
- * llstatus.
- */
+/** The adapter for IBM LoadLeveler 3 and later, with classes as partitions. */
 export const loadleveler: BatchSystem = {
   name: 'loadleveler',
   mark: 'llsubmit',
+  programs: ['llsubmit', 'llq', 'llcancel', 'llclass', 'llstatus'],
   variables: ['LOADL'],
   // llsubmit reads the job command file from stdin.
   submit: (request, target) => ({

@@ -5,15 +5,13 @@ import { clusterOf, type Host } from './hosts.ts'
 import { option } from './option.ts'
 
 /** The message for an empty list. On some installations the command then fails. */
-const NOTHING = /^No .*found/
+const NOTHING = /^No .*(found|defined)/
 
-/**
- * The adapter for IBM Spectrum LSF 10.1.0.9 and later, which lists finished jobs for an hour. Uses bsub, bjobs, bkill,
- * bqueues, bmgroup, bhosts, lshosts and lsload.
- */
+/** The adapter for IBM Spectrum LSF 10.1.0.9 and later, which lists finished jobs for an hour. */
 export const lsf: BatchSystem = {
   name: 'lsf',
   mark: 'bsub',
+  programs: ['bsub', 'bjobs', 'bkill', 'bqueues', 'bmgroup', 'bhosts', 'lshosts', 'lsload'],
   variables: ['LSF_', 'LSB_', 'EGO_'],
   signalsAllProcesses: true,
   submit: (request, { partition, account, options }) => ({
@@ -26,6 +24,9 @@ export const lsf: BatchSystem = {
       ...options,
       request.script,
     ],
+    busyMessage: /Pending job threshold reached|Queue has been closed/,
+    // bsub would otherwise wait for room by itself, and hold up all other commands.
+    env: { LSB_NTRIES: '1' },
   }),
   cancel: (ids) => ({ program: 'bkill', arguments: ids }),
   jobs: {

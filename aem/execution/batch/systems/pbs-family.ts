@@ -29,6 +29,7 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
   return {
     name: kind.name,
     mark: kind.mark,
+    programs: ['qsub', 'qselect', 'qstat', 'qdel', 'pbsnodes'],
     variables: ['PBS'],
     ...(kind.detectsOversized && { detectsOversized: true }),
     submit: (request, { partition, account, options }) => ({
@@ -41,6 +42,7 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
         ...options,
         request.script,
       ],
+      busyMessage: BUSY,
     }),
     cancel: (ids) => ({ program: 'qdel', arguments: ids }),
     // Job history is off by default, and `qstat -x` then lists nothing, not even the active jobs.
@@ -62,6 +64,9 @@ export function pbsSystem(kind: PbsKind): BatchSystem {
     },
   }
 }
+
+/** Matches a limit on the number of jobs, and a closed queue. A limit on a resource may be too low for the job alone. */
+const BUSY = /Maximum number of jobs|would exceed (?!.* on resource ).*limit|Queue is not enabled/
 
 /** Lists the jobs that qselect(1) finds. Skips qstat if there are none, because it would then list all users' jobs. */
 function listSelected(selection: string, listing: string): Command {

@@ -12,10 +12,15 @@ const THROUGH_PIPE = 'exec 3>&1; exit "$({ { "$@" 3>&- 4>&-; echo $? >&4; } | ca
 /** The sinfo(1) fields and their widths. A host has one row per partition, and `*` marks the default partition. */
 const HOST_FIELDS = 'Partition:64,CPUsState:48,Memory:24,AllocMem:24'
 
-/** The adapter for Slurm 20.11 and later. Uses sbatch, squeue, scancel and sinfo. */
+/** Matches a limit on queued jobs, a full or busy controller, and a partition that is closed for maintenance. */
+const BUSY =
+  /(Max|Grp)SubmitJob|queue full|temporarily|try again|Socket timed out|Unable to contact|submissions disabled|inactive or drain/
+
+/** The adapter for Slurm 20.11 and later. Without `--all`, squeue and sinfo leave out hidden partitions and their jobs. */
 export const slurm: BatchSystem = {
   name: 'slurm',
   mark: 'sbatch',
+  programs: ['sbatch', 'squeue', 'scancel', 'sinfo'],
   variables: ['SLURM_'],
   signalsAllProcesses: true,
   detectsOversized: true,
@@ -32,6 +37,7 @@ export const slurm: BatchSystem = {
       ...whereFor(target),
       request.script,
     ],
+    busyMessage: BUSY,
   }),
   cancel: (ids) => ({ program: 'scancel', arguments: ids }),
   join: {
@@ -43,19 +49,26 @@ export const slurm: BatchSystem = {
     ],
   },
   // The reason comes last because it may contain spaces.
-  jobs: { program: 'squeue', arguments: ['--me', '--noheader', '--array', '--states=all', '--format=%i %T %j %S %r'] },
+  jobs: {
+    program: 'squeue',
+    arguments: ['--all', '--me', '--noheader', '--array', '--states=all', '--format=%i %T %j %S %r'],
+  },
   readJobs: (output) => rowsOf(output).map(readJob),
   cluster: [
-    { program: 'sinfo', arguments: ['--noheader', '--Node', `--Format=${HOST_FIELDS}`] },
-    { program: 'squeue', arguments: ['--noheader', '--states=PENDING', '--format=%P'] },
+    { program: 'sinfo', arguments: ['--all', '--noheader', '--Node', `--Format=${HOST_FIELDS}`] },
+    { program: 'squeue', arguments: ['--all', '--noheader', '--states=PENDING', '--format=%P'] },
   ],
   readCluster: ([hosts = '', waiting = ''], { partition }) => readCluster(hosts, waiting, partition),
-  gpus: { command: { program: 'sinfo', arguments: ['--noheader', '--exact', '--format=%R %G'] }, read: readGpus },
+  gpus: {
+    command: { program: 'sinfo', arguments: ['--all', '--noheader', '--exact', '--format=%R %G'] },
+    read: readGpus,
+  },
   forecast: {
     ask: (target) => ({
       program: 'sbatch',
       arguments: ['--test-only', ...whereFor(target), '--wrap=true'],
       printsToStderr: true,
+      busyMessage: BUSY,
     }),
     read: (output) => readTime(/ to start at (\S+)/.exec(output)?.[1]),
   },
@@ -110,11 +123,12 @@ const ENDED: ReadonlySet<string> = new Set(
 
 /**
  * The "JOB REASON CODES" in squeue(1) that clear only if the job or the cluster is changed. Limits per user, account or
- * group clear when other jobs end, and `PartitionNodeLimit` when hosts come back.
+ * group clear when other jobs end, and `PartitionNodeLimit` when hosts come back. `InvalidAccount` proves nothing:
+ * sbatch refuses a wrong account, and Slurm 23.11 without an accounting database shows it for as long as any job waits.
  */
 const IMPOSSIBLE: readonly RegExp[] = [
   /^(PartitionTimeLimit|PartitionConfig|BadConstraints|MaxMemPerLimit|DependencyNeverSatisfied|JobHoldMaxRequeue)$/,
-  /^(Invalid(Account|QOS)|(Account|QOS)NotAllowed)$/,
+  /^(InvalidQOS|(Account|QOS)NotAllowed)$/,
   /^(QOS|Assoc)Max\w+Per(Job|Node)(Limit)?$/,
   /^QOSMin/,
 ]

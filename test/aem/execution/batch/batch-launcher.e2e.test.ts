@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { until } from '../../../support/machine.ts'
 import { orderFor, temporaryDirectory } from '../fixture.ts'
 import { FULL_SLURM, providePrograms, runInBatch, startBatchLauncher } from './fixture.ts'
+import { elementFor } from './suite.ts'
 
 test('offers no capacity and gives a hint if the batch commands are missing', async () => {
   const { PATH } = process.env
@@ -12,7 +13,7 @@ test('offers no capacity and gives a hint if the batch commands are missing', as
   const { launcher } = await startBatchLauncher('slurm')
   expect(launcher.capacity).toEqual({ cores: 0, memoryBytes: 0 })
   expect(launcher.checks()).toMatchObject([
-    { name: 'slurm', state: 'failed', detail: expect.stringContaining('is not on the PATH of the daemon') },
+    { name: 'slurm', state: 'failed', detail: 'sbatch, squeue, scancel, sinfo are not on the PATH of the daemon' },
   ])
   expect(launcher.checks()[0]!.hint).toMatch(/^install the batch system's client commands/)
 })
@@ -29,6 +30,54 @@ test('submits elements one by one if the batch system rejects arrays', async () 
   await until('all are there', () => submitted().length === 3)
   expect(submitted().toSorted()).toEqual(elements.map(({ unitId }) => unitId))
   expect(await launcher.waitOf(elements[2]!.unitId)).toEqual({ system: 'slurm', reason: 'Priority' })
+})
+
+test('names a missing command that only a submission would need', async () => {
+  const { PATH } = process.env
+  const programs = providePrograms({ llq: '', llcancel: '', llclass: '', llstatus: '' })
+  process.env['PATH'] = programs
+  onTestFinished(() => void (process.env['PATH'] = PATH))
+  const { launcher } = await startBatchLauncher('loadleveler')
+  expect(launcher.checks()).toMatchObject([{ state: 'failed', detail: 'llsubmit is not on the PATH of the daemon' }])
+})
+
+/** A mock Slurm that never starts a job, and refuses more than two in the site's own words. */
+const LIMITED_SLURM = {
+  ...FULL_SLURM,
+  scancel: '',
+  squeue: 'cat queue 2>/dev/null; true',
+  sbatch: `case $* in --test-only*) exit ;; *--array*) exit 1 ;; esac
+[ "$(cat queue 2>/dev/null | wc -l)" -lt 2 ] || [ -e raised ] || { echo 'two are enough' >&2; exit 1; }
+echo "1 PENDING \${1#*=} N/A Priority" >>queue`,
+}
+
+test('keeps the accepted elements of an array, and submits the others when there is room', async () => {
+  const queue = join(providePrograms(LIMITED_SLURM), 'queue')
+  const { launcher } = await startBatchLauncher('slurm', { pollMs: 50 })
+  const elements = [1, 2, 3].map((index) => elementFor(index, 'true'))
+  const failures: unknown[] = []
+  for (const order of elements) launcher.start(order).catch((thrown) => failures.push(thrown))
+  await until('the third is refused', () => launcher.checks()[0]!.detail.includes('two are enough'))
+  const accepted = readFileSync(queue, 'utf8')
+  const third = elements.find(({ unitId }) => !accepted.includes(unitId))!
+  expect(await launcher.waitOf(third.unitId)).toMatchObject({ reason: 'not accepted yet (sbatch: two are enough)' })
+  writeFileSync(join(queue, '../raised'), '')
+  await until('it is submitted', () => readFileSync(queue, 'utf8').includes(third.unitId))
+  expect(readFileSync(queue, 'utf8').match(/PENDING/g)).toHaveLength(3)
+  expect(failures).toEqual([])
+})
+
+test('believes that a batch job cannot start only if the reason lasts', async () => {
+  // The reason passes twice before it stays.
+  const squeue = `case $* in *--me*) [ -e submitted ] || exit 0 ;; *) exit ;; esac
+echo >>listings; reason=BadConstraints
+case $(wc -l <listings) in 3 | 6) reason=Priority ;; esac
+echo "1 PENDING $(cat submitted) N/A $reason"`
+  const sbatch = '[ "$1" = --test-only ] || echo "${1#*=}" >submitted'
+  const programs = providePrograms({ ...FULL_SLURM, sbatch, squeue, scancel: '' })
+  const { launcher } = await startBatchLauncher('slurm', { pollMs: 20 })
+  await expect(launcher.start(orderFor('true'))).rejects.toThrow('would wait forever: BadConstraints')
+  expect(readFileSync(join(programs, 'listings'), 'utf8').length).toBeGreaterThanOrEqual(9)
 })
 
 /**

@@ -18,8 +18,9 @@ export async function startBatchLauncher(
   {
     root = join(temporaryDirectory(), 'units'),
     partition,
+    pollMs = 1_000,
     ...changes
-  }: Partial<BatchDependencies> & { readonly partition?: string } = {},
+  }: Partial<BatchDependencies> & { readonly partition?: string; readonly pollMs?: number } = {},
 ): Promise<StartedBatch> {
   const exits = new Map<string, PromiseWithResolvers<UnitExit>>()
   const exitFor = (unitId: string): PromiseWithResolvers<UnitExit> => {
@@ -37,7 +38,7 @@ export async function startBatchLauncher(
       onExit: (unitId, exit) => exitFor(unitId).resolve(exit),
       ...changes,
     },
-    { pollMs: 1_000, graceMs: 300 },
+    { pollMs, graceMs: 300, stuckCountMax: 3 },
   )
   await launcher.ready()
   onTestFinished(() => launcher.close())
@@ -63,7 +64,8 @@ export function providePrograms(programs: Readonly<Record<string, string>>): str
 
 /** A mock Slurm that rejects arrays and never starts a job. */
 export const FULL_SLURM = {
-  sbatch: 'case $* in *--array*) echo "Invalid job array specification" >&2; exit 1 ;; esac; echo "$*" >>submitted',
+  sbatch:
+    'case $* in *--test-only*) exit ;; *--array*) echo "Invalid job array specification" >&2; exit 1 ;; esac; echo "$*" >>submitted',
   squeue: `[ -e submitted ] && grep -o 'job-name=[^ ]*' submitted | sed 's/.*=/1 PENDING /; s/$/ N\\/A Priority/'; true`,
   sinfo: `echo 'main* 0/8/0/8 1000 0'`,
 }

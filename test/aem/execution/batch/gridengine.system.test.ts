@@ -6,12 +6,14 @@ import { until } from '../../../support/machine.ts'
 import { ask } from '../../../support/test-cluster.ts'
 import { orderFor } from '../fixture.ts'
 import { runInBatch, startBatchLauncher } from './fixture.ts'
-import { testUnitsIn, withCluster } from './suite.ts'
+import { testSubmitLimit, testUnitsIn, withCluster } from './suite.ts'
 
 const cluster = new GridEngineCluster()
 
 withCluster(cluster, whyNoGridEngine(), () => {
   testUnitsIn(cluster, { submits: 'qsub', name: 'JOB_NAME', refusal: 'job requests unknown queue "absent"' })
+
+  testSubmitLimit(cluster, 'only 2 jobs are allowed per user', (count) => cluster.limitJobs(count))
 
   test('do not support exec', async () => {
     const { launcher } = await startBatchLauncher('gridengine')

@@ -5,7 +5,7 @@ import { until } from '../../../support/machine.ts'
 import { ask } from '../../../support/test-cluster.ts'
 import { orderFor } from '../fixture.ts'
 import { runInBatch, startBatchLauncher } from './fixture.ts'
-import { stdoutOf, testUnitsIn, withCluster } from './suite.ts'
+import { stdoutOf, testSubmitLimit, testUnitsIn, withCluster } from './suite.ts'
 
 const pool = new HtcondorPool()
 const MIB = 1_048_576
@@ -73,4 +73,6 @@ withCluster(pool, whyNoHtcondor(), () => {
     name: `(sed -n 's/^JobBatchName = "\\(.*\\)"/\\1/p' "$_CONDOR_JOB_AD")`,
     refusal: 'HTCondor has no partition "absent"',
   })
+
+  testSubmitLimit(pool, 'MAX_JOBS_PER_OWNER', (count) => pool.limitJobs(count))
 })

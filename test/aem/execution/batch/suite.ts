@@ -153,7 +153,9 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     test('of an array share one submission but exit separately', async () => {
       const first = await startBatchLauncher(system)
       const { PATH } = process.env
-      const programs = providePrograms({ [words.submits]: `echo called >>calls\nPATH='${PATH}' ${words.submits} "$@"` })
+      const programs = providePrograms({
+        [words.submits]: `[ "$1" = --test-only ] || echo called >>calls\nPATH='${PATH}' ${words.submits} "$@"`,
+      })
       const reopen = close()
       const elements = [3, 5, 8, 13].map((index) => elementFor(index, `exit "$${BATCH_SYSTEMS[system]!.taskVariable}"`))
       const [stopped, ...others] = elements
@@ -226,14 +228,38 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
   })
 }
 
+/** Defines the test of a limit on queued jobs. `limit` lets the user have that many, or lifts the limit. */
+export function testSubmitLimit(cluster: TestCluster, refusal: string, limit: (count?: number) => unknown): void {
+  test('wait while the user may queue no more jobs, and then run', async () => {
+    await limit(2)
+    cluster.open(false)
+    onTestFinished(async () => {
+      cluster.open(true)
+      await limit()
+    })
+    const started = await startBatchLauncher(cluster.system)
+    const { launcher } = started
+    const singles = [orderFor('exit 1'), orderFor('exit 2')]
+    const exits = singles.map((order) => runInBatch(started, order))
+    await until('the queue is full', () => singles.every((order) => cluster.jobsOf(batchNameOf(order)).length > 0))
+    const elements = [3, 4, 5].map((index) => elementFor(index, `exit ${index}`, 'b'.repeat(26)))
+    exits.push(...elements.map((order) => runInBatch(started, order)))
+    await until('the node says so', () => launcher.checks()[0]!.detail.includes(refusal))
+    expect(await launcher.waitOf(elements[2]!.unitId)).toMatchObject({ reason: expect.stringContaining(refusal) })
+    expect(launcher.attributes()).toMatchObject({ FreeCores: 0 })
+    cluster.open(true)
+    expect(await Promise.all(exits)).toEqual([1, 2, 3, 4, 5].map((code) => ({ kind: 'exited', code })))
+  })
+}
+
 export function stdoutOf({ launcher }: StartedBatch, { unitId }: UnitOrder): string {
   return readFileSync(launcher.directoryOf(unitId).stream('stdout'), 'utf8')
 }
 
 const ARRAY = 'a'.repeat(26)
 
-function elementFor(index: number, run: string): UnitOrder {
-  const jobId = elementIdOf(ARRAY, index)
+export function elementFor(index: number, run: string, array = ARRAY): UnitOrder {
+  const jobId = elementIdOf(array, index)
   return orderFor(run, { jobId, unitId: unitIdOf(jobId, 1, 0), array: { index, count: 4 } })
 }
 

@@ -359,13 +359,32 @@ test.each([
   ...['QOSMaxWallDurationPerJobLimit', 'PartitionConfig', 'AssocMaxMemPerNode', 'QOSMinGRES', 'AccountNotAllowed'].map(
     (reason) => ['PENDING', reason, { state: 'queued', reason }] as const,
   ),
-  ...['QOSMaxJobsPerUserLimit', 'AssocGrpCpuLimit', 'AssocMaxJobsLimit', 'PartitionNodeLimit', 'PartitionDown'].map(
-    (waitsFor) => ['PENDING', waitsFor, { state: 'queued', waitsFor }] as const,
-  ),
+  ...[
+    'QOSMaxJobsPerUserLimit',
+    'AssocGrpCpuLimit',
+    'AssocMaxJobsLimit',
+    'PartitionNodeLimit',
+    'PartitionDown',
+    'InvalidAccount',
+  ].map((waitsFor) => ['PENDING', waitsFor, { state: 'queued', waitsFor }] as const),
 ])('slurm: classifies the state %s with the reason %s', (state, reason, job) => {
   expect(BATCH_SYSTEMS['slurm']!.readJobs(`1 ${state} roost-u N/A ${reason}`)).toEqual([
     { id: '1', name: 'roost-u', ...job },
   ])
+})
+
+test.each([
+  ['slurm', 'BUSY', 'sbatch: error: QOSMaxSubmitJobPerUserLimit'],
+  ['slurm', 'BUSY', 'sbatch: error: Slurm job queue full, sleeping and retrying'],
+  ['slurm', 'UNIT_FAILED', 'sbatch: error: QOSMaxWallDurationPerJobLimit (job submit limit, size and/or time limits)'],
+  ['pbs', 'BUSY', "qsub: would exceed queue generic's per-user limit of jobs in 'Q' state"],
+  ['pbs', 'UNIT_FAILED', 'qsub: would exceed per-user limit on resource ncpus in complex'],
+  ['torque', 'BUSY', 'qsub: Maximum number of jobs already in queue for user'],
+  ['lsf', 'BUSY', 'User <grid>: Pending job threshold reached. Job not submitted.'],
+])('%s: takes a refusal for %s if it says %j', async (system, code, message) => {
+  const programs = providePrograms({ [BATCH_SYSTEMS[system]!.programs[0]!]: 'cat said >&2; exit 1' })
+  writeFileSync(join(programs, 'said'), message)
+  await expect(new BatchQueue(BATCH_SYSTEMS[system]!, { options: [] }).submit(request)).rejects.toMatchObject({ code })
 })
 
 test.each(['pbs', 'torque'])('%s: lists jobs without a job history, even if one has just ended', async (system) => {
