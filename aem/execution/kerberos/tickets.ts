@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { startTask, type Repeating, type TaskHost } from '../../../lib/common/index.ts'
 import type { Log, PluginCheck } from '../../../overlay/contract/index.ts'
@@ -24,6 +25,20 @@ interface Renewal {
   readonly hasFailed: boolean
 }
 
+/** How a member's last request failed. */
+interface Failure {
+  readonly message: string
+  /** The version of the keytab that was used (see `versionOf`). */
+  readonly keytabVersion: string
+}
+
+/**
+ * Matches kinit's words for a wrong key and for a locked account. Realms lock an account after a few wrong keys, so a
+ * keytab that gets such an answer is not used again until it changes.
+ */
+const REJECTED =
+  /Preauthentication failed|Password incorrect|Decrypt integrity check failed|credentials have been revoked/
+
 const CHECK_MS = 1_000
 /** How long a member's further units get the same ticket. It spares the KDC a request for each element of an array. */
 const REUSE_MS = 60_000
@@ -44,6 +59,7 @@ export class KerberosTickets {
   readonly #closing = new AbortController()
   /** By member: the request that is under way, or else the ticket that may still be reused. */
   readonly #recent = new Map<string, Promise<Ticket>>()
+  readonly #failures = new Map<string, Failure>()
   readonly #renewals = new Map<Unit, Renewal>()
   #task: Repeating | undefined
   #offer: { readonly atMs: number; readonly attributes: Attributes } | undefined
@@ -92,7 +108,7 @@ export class KerberosTickets {
 
   checks(): PluginCheck[] {
     return [...this.#dependencies.settings.members].flatMap(([member, { principal, keytab }]) => {
-      const problem = this.#problemOf(member)
+      const problem = this.#problemOf(member) ?? this.#failureOf(member, keytab)
       if (problem === undefined) return []
       const detail = `jobs get no ticket for ${principal} from ${keytab}: ${problem}`
       return { name: 'kerberos', state: 'warning', detail, hint: 'see docs/operations/lending.md#kerberos-tickets' }
@@ -109,7 +125,15 @@ export class KerberosTickets {
     const entry = this.#dependencies.settings.members.get(member)
     if (!entry) return 'its owner has not mapped the member to a principal'
     if (!this.#kinit) return "MIT's kinit was not installed when the daemon started"
+    const rejection = REJECTED.exec(this.#failureOf(member, entry.keytab) ?? '')?.[0]
+    if (rejection) return `the realm rejected the keytab (${rejection}), so it is not used until its file changes`
     return this.#dependencies.keytabProblem(member, entry.keytab)
+  }
+
+  /** Returns why the last request failed, if it did and the keytab is still the same. */
+  #failureOf(member: string, keytab: string): string | undefined {
+    const failure = this.#failures.get(member)
+    return failure && failure.keytabVersion === versionOf(keytab) ? failure.message : undefined
   }
 
   async #install(unit: Unit): Promise<void> {
@@ -133,10 +157,16 @@ export class KerberosTickets {
     if (latest && latest !== earlier) return latest
     const { settings, scratch } = this.#dependencies
     const entry = settings.members.get(member)!
+    const keytabVersion = versionOf(entry.keytab)
     const request = runKinit({ kinit: this.#kinit!, scratch }, settings, entry, this.#closing.signal)
     this.#recent.set(member, request)
-    // Its callers report the failure.
-    request.catch(() => this.#recent.delete(member))
+    request.then(
+      () => this.#failures.delete(member),
+      ({ message }: Error) => {
+        this.#failures.set(member, { message, keytabVersion })
+        this.#recent.delete(member)
+      },
+    )
     return request
   }
 
@@ -181,5 +211,16 @@ export class KerberosTickets {
     const { message } = cause as Error
     const entry = this.#dependencies.settings.members.get(principalOf(order))
     return entry ? message.replaceAll(entry.keytab, 'KEYTAB').replaceAll(entry.principal, 'PRINCIPAL') : message
+  }
+}
+
+/** Returns a text that changes when a file is written, touched or replaced. */
+function versionOf(file: string): string {
+  try {
+    const { ino, size, mtimeMs } = statSync(file)
+    return `${ino} ${size} ${mtimeMs}`
+  } catch {
+    // `keytabProblem` says why.
+    return 'unreadable'
   }
 }

@@ -62,7 +62,8 @@ describe.skipIf(NO_OWNERS || !hasKdc || !hasSlapd)('a job with `kerberos`', { ti
     )
     execFileSync('/usr/sbin/kdb5_util', ['create', '-s', '-P', 'master'], { env: realmEnv(), stdio: 'pipe' })
     kadmin(
-      'addprinc -randkey +requires_preauth asmith',
+      'addpol -maxfailure 3 people',
+      'addprinc -randkey -policy people +requires_preauth asmith',
       `ktadd -k ${at('src/keys/asmith.keytab')} asmith`,
       'addprinc -randkey ldap/127.0.0.1',
       `ktadd -k ${at('kdc/ldap.keytab')} ldap/127.0.0.1`,
@@ -205,6 +206,18 @@ describe.skipIf(NO_OWNERS || !hasKdc || !hasSlapd)('a job with `kerberos`', { ti
     expect(cachesOn(bob)).toContain(cache)
     bob.daemon = await bob.up()
     expect(cachesOn(bob)).toBe('')
+  })
+
+  test('tries an outdated keytab once, which locks nobody out, and gets tickets once it is replaced', async () => {
+    kadmin('cpw -randkey asmith')
+    const id = await submit(alice, ...on('bob'), '--array', '1-6', 'true')
+    await untilOffered(1)
+    expect((await bob.run('doctor')).stdout).toMatch(/kerberos .* rejected the keytab \(Preauthentication failed\)/)
+    await alice.run('cancel', id)
+    expect(readFileSync(at('kdc/log'), 'utf8').match(/PREAUTH_FAILED/g)).toHaveLength(1)
+    kadmin('modprinc -maxlife 1h asmith', `ktadd -k ${at('src/keys/asmith.keytab')} asmith`)
+    await untilOffered(2)
+    expect(await outputOf(alice.run('run', '--kerberos', ...on('bob'), whoami()))).toBe(ALICE)
   })
 
   test('is not offered tickets by a machine that has stopped isolating', async () => {
