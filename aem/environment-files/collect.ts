@@ -11,6 +11,13 @@ import { BUILD_SETTINGS, optionValues, pipSettingsOf } from './build-settings.ts
 import { parsed, textsAt, valuesAt } from './documents.ts'
 import { gpuBuildOf, type GpuBuild, type Packages } from './gpu-build.ts'
 import { CONSTRAINTS, ignoredLockNotes, POETRY_LOCK, readPoetryLock, uvLockPins } from './lock-files.ts'
+import {
+  hasPoetryDependencies,
+  POETRY_REQUIREMENTS,
+  poetryPaths,
+  poetryPythonSettings,
+  poetryRequirements,
+} from './poetry-project.ts'
 import { DISTRIBUTION, localPathOf, localReferenceOf, requirementIn, requirementLines } from './requirement-line.ts'
 
 /** Directories that Python's tools generate. They change with every local run, which would cause a rebuild. */
@@ -97,7 +104,9 @@ class Collector {
     else this.#addRequirements(main)
     const lock = kind === 'project' ? ['uv.lock', POETRY_LOCK].find((name) => this.#has(name)) : undefined
     if (kind !== 'conda') this.#addUvFiles(lock)
+    const poetry = kind === 'project' && lock !== 'uv.lock' ? this.#addPoetryProject(main, lock !== undefined) : []
     const settings = [
+      ...poetry,
       ...pipSettingsOf(this.#lines, this.#textOf('uv.toml')),
       ...(lock === POETRY_LOCK ? this.#addPoetryLock() : []),
     ]
@@ -134,6 +143,16 @@ class Collector {
     if (lock === 'uv.lock')
       this.#locked = uvLockPins(parsed(join(this.#base, lock), () => parseToml(this.#textOf(lock))))
     if (this.#has('uv.toml')) this.#addProject(join(this.#base, 'uv.toml'))
+  }
+
+  /** Adds the dependencies in Poetry's table as a requirements file, and returns the settings that build from it. */
+  #addPoetryProject(main: string, isLocked: boolean): readonly string[] {
+    const project = parseToml(readText(main))
+    const python = this.#has('.python-version') ? [] : parsed(main, () => poetryPythonSettings(project))
+    if (!hasPoetryDependencies(project)) return python
+    const lines = parsed(main, () => poetryRequirements(project, { isLocked })).map((line) => this.#addLine(line, main))
+    this.files.set(join(this.#base, POETRY_REQUIREMENTS), { text: `${lines.join('\n')}\n` })
+    return [...python, `file=./${POETRY_REQUIREMENTS}`]
   }
 
   /** Adds the locked versions as constraints, and returns the settings that apply them. */
@@ -211,7 +230,9 @@ class Collector {
       if (isAbsolute(local ?? ''))
         stored.text = stored.text.replaceAll(written, () => prefix + relativePath(directory, path))
     }
-    for (const source of textsAt(uv, 'sources.*.path')) add(source, (path) => this.#addPackage(path))
+    const isPoetry = hasPoetryDependencies(document)
+    for (const source of [...textsAt(uv, 'sources.*.path'), ...(isPoetry ? poetryPaths(document) : [])])
+      add(source, (path) => this.#addPackage(path))
     for (const line of textsAt(document, 'project.dependencies', 'dependency-groups.*')) {
       const url = /@\s*([^\s;]+)/.exec(line)?.[1]
       if (url !== undefined) add(url, (path) => this.#addPackage(path), 'file:///${PROJECT_ROOT}/')
@@ -228,7 +249,8 @@ class Collector {
     // Only the build back end knows these dependencies, and it may read any file of the project.
     const isDynamic =
       !('project' in document) || textsAt(document, 'project.dynamic').some((name) => name !== 'version')
-    if (isDynamic && !isSettings) this.packages.add(directory)
+    const isTranslated = isPoetry && !this.#has('uv.lock')
+    if (isDynamic && !isSettings && !isTranslated) this.packages.add(directory)
   }
 
   #addConda(file: string): void {

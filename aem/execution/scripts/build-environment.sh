@@ -19,7 +19,7 @@ export UV_PYTHON_INSTALL_DIR="$root/python" UV_PROJECT_ENVIRONMENT="$root/env" N
 # An isolated unit cannot write bytecode to the environment, and would compile it at every start.
 export UV_COMPILE_BYTECODE="${UV_COMPILE_BYTECODE:-1}"
 
-# The submitter adds the settings for which the file has no syntax.
+# The submitter adds the settings for which the file has no syntax. They may use $tool, and name a translation as $file.
 # shellcheck source=/dev/null
 [ ! -e .roost-build-settings ] || . ./.roost-build-settings
 

@@ -14,7 +14,13 @@ async function buildOf(tree: Readonly<Record<string, string>>, env: Readonly<Rec
   const script = `set -e\n${textOf('.roost-build-settings')}\nexec /usr/bin/env`
   const lines = execFileSync('/bin/sh', ['-c', script], { env, encoding: 'utf8' }).match(/^(UV|PIP)_.*/gm) ?? []
   const settings = Object.fromEntries(lines.map((line) => line.split(/=(.*)/, 2)))
-  return { settings, notes, variables, constraints: textOf('.roost-constraints.txt') }
+  return {
+    settings,
+    notes,
+    variables,
+    constraints: textOf('.roost-constraints.txt'),
+    requirements: textOf('.roost-requirements.txt'),
+  }
 }
 
 test.each([
@@ -67,6 +73,43 @@ test('obeys poetry.lock, and names what it cannot pin', async () => {
     notes: [expect.stringContaining('not obeyed for c, d')],
   })
   await expect(buildOf({ ...tree, 'poetry.lock': '<<<<<<< HEAD' })).rejects.toThrow('poetry.lock:1')
+})
+
+const POETRY = '[tool.poetry.dependencies]\n'
+
+test.each([
+  ['"^1.2.3"', 'a>=1.2.3,<2'],
+  ['"^0.2.3"', 'a>=0.2.3,<0.3'],
+  ['"^0.0"', 'a>=0.0,<0.1'],
+  ['"~1.2.3"', 'a>=1.2.3,<1.3'],
+  ['"~1"', 'a>=1,<2'],
+  ['"1.*"', 'a==1.*'],
+  ['"*"', 'a'],
+  ['">= 1.2 < 1.5, != 1.3"', 'a>=1.2,<1.5,!=1.3'],
+  ['"^1 || ^3"', 'a>=3,<4'],
+  ['{ version = "1", optional = true }', ''],
+  ['{ version = "1", extras = ["b", "c"], platform = "win32" }', 'a[b,c]==1 ; (sys_platform == "win32")'],
+  [
+    '[{ version = "1", python = "<=3.9" }, { version = "2", python = "3.10" }]',
+    'a==1 ; (python_full_version < "3.10")\na==2 ; (python_full_version == "3.10.*")',
+  ],
+  [
+    '{ git = "git@a.test:b/a.git", tag = "v1", subdirectory = "c" }',
+    'a @ git+ssh://git@a.test/b/a.git@v1#subdirectory=c',
+  ],
+  ['{ url = "https://a.test/a.whl" }', 'a @ https://a.test/a.whl'],
+])("translates Poetry's dependency %s", async (value, lines) => {
+  expect((await buildOf({ 'pyproject.toml': `${POETRY}a = ${value}` })).requirements).toBe(`${lines}\n`)
+})
+
+test('asks for the Python that Poetry allows, unless the project has chosen one', async () => {
+  const tree = { 'pyproject.toml': `${POETRY}python = "~3.8"` }
+  expect((await buildOf(tree)).settings).toEqual({ UV_PYTHON: '>=3.8,<3.9' })
+  expect((await buildOf({ ...tree, '.python-version': '3.8.2' })).settings).toEqual({})
+  const either = { 'pyproject.toml': `${POETRY}python = "~3.8 || ^3.12"` }
+  expect((await buildOf(either, { tool: 'true' })).settings).toEqual({ UV_PYTHON: '>=3.8,<3.9' })
+  expect((await buildOf(either, { tool: 'false' })).settings).toEqual({ UV_PYTHON: '>=3.12,<4' })
+  await expect(buildOf({ 'pyproject.toml': `${POETRY}python = "new"` })).rejects.toThrow(/pyproject.toml: .*`new`/)
 })
 
 test.each([

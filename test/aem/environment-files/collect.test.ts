@@ -55,6 +55,23 @@ test('follows includes, also in a cycle, and sends only the packages in a links 
   expect(await sentFrom(tree)).toEqual(['app/requirements.txt', 'base.txt', 'w/.keep', 'w/a.whl'])
 })
 
+test("sends a Poetry project's path dependencies and theirs, but not its code", async () => {
+  const dependingOn = (name: string): string => `[tool.poetry.dependencies]\n${name} = { path = "../${name}" }`
+  const tree = {
+    'a/pyproject.toml': dependingOn('b'),
+    'a/a.py': '',
+    'b/pyproject.toml': dependingOn('c'),
+    'c/setup.py': '',
+  }
+  expect(await sentFrom(tree)).toEqual([
+    'a/.roost-build-settings',
+    'a/.roost-requirements.txt',
+    'a/pyproject.toml',
+    'b/pyproject.toml',
+    'c/setup.py',
+  ])
+})
+
 test("sends a project's lock file and local dependencies, but not its code", async () => {
   const project = '[project]\nname = "a"\n[tool.uv.sources]\nb = [{ path = "b" }]'
   const tree = {
