@@ -10,6 +10,7 @@ export {
   SCRIPT_BYTES_MAX,
   slurmBytes,
   NEXTFLOW_LABEL,
+  NEXTFLOW_WRAPPER,
 } from './script/index.ts'
 export type { Invocation, LocalFiles } from './invocation.ts'
 export { slurmSeconds } from './batch-time.ts'

@@ -33,7 +33,11 @@ export interface SubmitOptions extends FileOptions {
 }
 
 /** Prints the id of an accepted job. The options include those of the script's directives. */
-type Announce = (id: string, options: NonNullable<JobText['flags']>) => void | Promise<void>
+type Announce = (
+  id: string,
+  options: NonNullable<JobText['flags']>,
+  job: Pick<JobText, 'raw'> & Submitted,
+) => void | Promise<void>
 
 /**
  * `roost submit FILE|- [ARGS...]`: prints each job's id in file order. Input paths are relative to the job file. The whole file
@@ -77,7 +81,8 @@ export async function submit(
     rawOf: ({ raw }) => withLogins(raw, options),
     submissionOf,
   })
-  for (const { id } of jobs.map((job) => accepted.get(job)!)) await announce(id, options)
+  for (const job of jobs.map((text) => ({ ...accepted.get(text)!, raw: text.raw })))
+    await announce(job.id, options, job)
   let status = 0
   for (const [job, submitted] of options.wait ? accepted : []) {
     const finished = await finishJob(context, submitted.id, job.description)

@@ -1,8 +1,10 @@
+import { basename } from 'node:path'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { optionsNamed, SBATCH_OPTIONS } from '../../description/index.ts'
+import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
+import { NEXTFLOW_WRAPPER, optionsNamed, SBATCH_OPTIONS } from '../../description/index.ts'
 import { jobNumberOf } from '../../protocol/index.ts'
 import { usageError, type Arguments } from '../../slurm/index.ts'
-import { jobEvents, showJob } from '../../client/index.ts'
+import { estimateJob, jobEvents, sendJobAction, showJob } from '../../client/index.ts'
 import { loadSubmit } from '../launch/index.ts'
 import { withNotesOf } from './notes.ts'
 import type { Tool } from './tool.ts'
@@ -25,7 +27,8 @@ export const sbatch: Tool = {
       context,
       file,
       flags,
-      async (id, { parsable, quiet, wait }) => {
+      async (id, { parsable, quiet, wait }, { raw, lacks }) => {
+        if (lacks && basename(file) === NEXTFLOW_WRAPPER) await refuseIfUnschedulable(context, id, raw)
         if (!wait) await warnAboutCopy(context, id)
         if (parsable || !quiet) context.output.line(`${parsable ? '' : 'Submitted batch job '}${jobNumberOf(id)}`)
       },
@@ -48,6 +51,20 @@ async function highestExitCode(context: CommandContext, id: string): Promise<num
     for (const { event } of entry.type === 'elements' ? entry.events : [])
       if (event.type === 'ended') highest = Math.max(highest, event.exitCode)
   return highest
+}
+
+/**
+ * Cancels a Nextflow task and throws, if no machine could run it even when all are back. Other jobs wait for a machine to
+ * join, but Nextflow shows what sbatch says only if it fails, so its user would never learn why the pipeline stands still.
+ */
+async function refuseIfUnschedulable(context: CommandContext, id: string, raw: Plain): Promise<void> {
+  const error = await estimateJob(context, raw).then(() => undefined, asRoostError)
+  // After any other error the job may still run, so its number must be printed.
+  if (error?.code !== 'UNSCHEDULABLE') return
+  await sendJobAction(context, 'cancel', { id, reason: 'no machine can run it' })
+  throw new RoostError('UNSCHEDULABLE', `no machine can run the task: ${error.message}`, {
+    hint: "if it is too large, set process.resourceLimits in Nextflow's configuration to a machine's size, which `sinfo -N -l` shows",
+  })
 }
 
 async function warnAboutCopy(context: CommandContext, id: string): Promise<void> {

@@ -1,5 +1,5 @@
 export { isScript } from './directives.ts'
-export { NEXTFLOW_LABEL } from './nextflow-task.ts'
+export { NEXTFLOW_LABEL, NEXTFLOW_WRAPPER } from './nextflow-task.ts'
 export { expectsSlurm, parseScript } from './script.ts'
 export { hasDialectDirectives } from './dialects/index.ts'
 export { exportVariables } from './exported-variables.ts'

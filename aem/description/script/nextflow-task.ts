@@ -12,7 +12,8 @@ import type { Directive } from './directives.ts'
 /** The label by which `squeue` knows such a task. */
 export const NEXTFLOW_LABEL = { name: 'engine', value: 'nextflow' } as const
 
-const WRAPPER_NAME = '.command.run'
+/** The name of the script that Nextflow submits. */
+export const NEXTFLOW_WRAPPER = '.command.run'
 const TRAP = /^( *)trap on_term TERM INT USR2$/m
 /** The wrapper writes `.exitcode` as it exits, which it must not do for an attempt that was only stopped. */
 const QUIET_TRAP = `$1trap on_term INT USR2; trap 'trap - EXIT; on_term; exit 143' TERM`
@@ -39,7 +40,7 @@ interface Task {
  * directory. A second one would come from the user's `clusterOptions`.
  */
 export function nextflowsNoRequeue(file: string, directives: readonly Directive[]): Directive | undefined {
-  if (posix.normalize(file) !== WRAPPER_NAME) return undefined
+  if (posix.normalize(file) !== NEXTFLOW_WRAPPER) return undefined
   if (directives.some(({ text }) => /(^|\s)(--array|-a|--chdir|-D)\b/.test(text))) return undefined
   return directives.find(({ text }) => text.trim() === '--no-requeue')
 }

@@ -78,6 +78,12 @@ describe.skipIf(whyUnavailable(['snakemake', 'fusermount3', 'bwrap']))("workflow
     expect(files).toBe('attempt 2\nattempt 1\n0')
   })
 
+  test('a Nextflow task that no machine can hold is refused with the reason', async () => {
+    const submit = `sed '2i #SBATCH -c 512' ${WORKFLOWS}/nextflow-task.sh >.command.run; sbatch .command.run 2>said || cat said`
+    expect(await shell('large', submit)).toMatch(/no machine can run the task: .*512[^]*resourceLimits/)
+    expect(await shell('large', 'squeue --noheader')).toBe('')
+  })
+
   test('a job that submits jobs can read the profiles', async () => {
     const { stdout, stderr } = await here.run('run', '--children', '1', 'cat "$(roost slurm profile nextflow)"')
     expect(stdout, stderr).toContain("executor = 'slurm'")
