@@ -1,8 +1,10 @@
+import { spawnSync } from 'node:child_process'
 import { existsSync, globSync, realpathSync } from 'node:fs'
 import { machine } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import type { UnitGpu } from '../../protocol/index.ts'
 import type { HostMount } from '../isolation/index.ts'
+import { findProgram } from '../system/index.ts'
 
 /** The parts of the host that a program needs to use a GPU. Some may not exist. */
 export interface DriverFiles {
@@ -27,6 +29,8 @@ const LIBRARY_PATHS = [
   '/usr/lib',
   '/run/opengl-driver/lib',
 ]
+/** How long ldconfig may take to print its cache. It needs milliseconds, and the daemon waits for it. */
+const LDCONFIG_MS = 2_000
 
 /** The device files that all users of a driver need. Under WSL2, /dev/dxg is the only one. */
 const CONTROL_FILES = {
@@ -50,7 +54,7 @@ export function searchDriverFiles({ vendor, files }: UnitGpu): DriverFiles {
   const devices = [...CONTROL_FILES[vendor], ...files]
   if (vendor === 'amd') return { devices: devices.map(atSamePath), files: [] }
   const isJetson = existsSync('/dev/nvmap')
-  const cuda = findFile('libcuda.so.1', 'LD_LIBRARY_PATH', LIBRARY_PATHS)
+  const cuda = findFile('libcuda.so.1', 'LD_LIBRARY_PATH', LIBRARY_PATHS) ?? findCachedCuda()
   const directories = new Set(cuda === undefined ? [] : [dirname(realpathSync(cuda)), dirname(cuda)])
   const libraries = [...directories].flatMap((cwd) => {
     const pattern = isJetson && /\/(nvidia|tegra)$/.test(cwd) ? 'lib*.so*' : DRIVER_LIBRARIES
@@ -78,4 +82,11 @@ export function atSamePath(path: string): HostMount {
 function findFile(name: string, variable: string, others: readonly string[]): string | undefined {
   const listed = (process.env[variable] ?? '').split(':').filter((path) => path.startsWith('/'))
   return [...listed, ...others].map((directory) => join(directory, name)).find(existsSync)
+}
+
+/** Returns the 64-bit libcuda in the dynamic loader's cache, which covers the directories that ld.so.conf adds. */
+export function findCachedCuda(ldconfig = findProgram('ldconfig')): string | undefined {
+  const listing = ldconfig && spawnSync(ldconfig, ['-p'], { encoding: 'utf8', timeout: LDCONFIG_MS }).stdout
+  const paths = Array.from((listing ?? '').matchAll(/^\tlibcuda\.so\.1 \(.*64.*\) => (.+)$/gm), ([, path = '']) => path)
+  return paths.find(existsSync)
 }

@@ -1,6 +1,7 @@
 import { existsSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { findCachedCuda } from '../../../aem/execution/gpu-drivers/driver-files.ts'
 import { cdiFilesOf, planGpuAccess, readCdiSpecs } from '../../../aem/execution/gpu-drivers/index.ts'
 import { gpu, writeTree } from '../../support/gpus.ts'
 import { temporaryDirectory } from './fixture.ts'
@@ -77,4 +78,15 @@ test('without a specification, a container gets the graphics libraries next to l
   onTestFinished(() => void vi.unstubAllEnvs())
   const { mounts } = planGpuAccess([CARD], temporaryDirectory(), [])
   expect(mounts.flatMap(({ path }) => path.split('/run/gpu-driver/lib/')[1] ?? []).sort()).toEqual(names)
+})
+
+test("finds the 64-bit libcuda in the loader's cache, and none if ldconfig fails", () => {
+  const host = temporaryDirectory()
+  const listing = `3 libs found in cache
+\tlibcuda.so.1 (libc6) => ${host}/lib/libcuda.so.1
+\tlibcuda.so.1 (libc6,x86-64) => ${host}/removed/libcuda.so.1
+\tlibcuda.so.1 (libc6,x86-64) => ${host}/lib64/libcuda.so.1`
+  writeTree(host, { 'lib/libcuda.so.1': '', 'lib64/libcuda.so.1': '', ldconfig: `#!/bin/sh\necho '${listing}'` })
+  expect(findCachedCuda(`${host}/ldconfig`)).toBe(`${host}/lib64/libcuda.so.1`)
+  expect(findCachedCuda(`${host}/missing`)).toBeUndefined()
 })
