@@ -17,6 +17,7 @@ export const plugin: Plugin = {
   commands: {
     words: { fs: 'store and manage files in volumes' },
     load: async () => (await import('./commands/index.ts')).commands,
+    trials: async (context) => (await import('./commands/index.ts')).trials(context),
     explainCheck: async (context, check) => (await import('./commands/index.ts')).explainCheck(context, check),
   },
   consoleActions: async () => (await import('./commands/index.ts')).loadConsoleActions(),

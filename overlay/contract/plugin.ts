@@ -81,6 +81,8 @@ export interface PluginCommands {
   /** The plugin's command names, each with a one-line summary for `roost help`. */
   readonly words: Readonly<Record<string, string>>
   load(): Promise<CommandModule>
+  /** Returns the checks that use outside systems. Only `roost doctor` asks for them, whereas the console polls the others. */
+  trials?(context: CommandContext): Promise<readonly PluginCheck[]>
   /** Returns a fuller detail for a failed check of `roost doctor`, with what only the user may see. */
   explainCheck?(context: CommandContext, check: PluginCheck): Promise<string | undefined>
 }

@@ -14,3 +14,8 @@ export async function loadPlainRoutes(): Promise<PlainRoutes> {
 export async function explainCheck(context: CommandContext, check: PluginCheck): Promise<string | undefined> {
   return (await import('./damaged-files.ts')).nameDamaged(context, check)
 }
+
+export async function trials({ fetch }: CommandContext): Promise<readonly PluginCheck[]> {
+  const response = await fetch('http://roost/xfs/archives/test', { method: 'POST' })
+  return ((await response.json()) as { readonly checks: readonly PluginCheck[] }).checks
+}

@@ -51,6 +51,7 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   // The daemon's check replaces a local check of the same name.
   const reported = new Set(daemon.checks.map((check) => check.name))
   let checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
+  if (daemon.runs && !shared) checks.push(...(await trialChecks(session)))
   checks.push(...(await configurationChecks(session)))
   checks.push(...(await serviceChecks(location.dataDir, session.host.env, location.dev !== undefined)))
   checks.push(...(shared ? [] : await setupChecks(session, location.dataDir)), ...tested)
@@ -64,6 +65,17 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   if (toDo.length > 0) session.output.line('')
   for (const line of new Set(toDo.map(({ name, hint }) => `${name}: ${hint}`))) session.output.line(line)
   if (checks.some((check) => check.state === 'failed')) throw new QuietExit(EXIT.failed)
+}
+
+/** Lets the built-in plugins try the outside systems that this machine is configured to use. */
+async function trialChecks(session: Session): Promise<Check[]> {
+  const trials = Object.values(session.host.builtInPlugins).map((load) =>
+    load()
+      .then(({ commands }) => commands?.trials?.(session) ?? [])
+      // A plugin or daemon that does not answer has a check of its own.
+      .catch(() => []),
+  )
+  return (await Promise.all(trials)).flat()
 }
 
 /** Reports a fault in the configuration files, with which the daemon would not start again. */

@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Host } from '../../../overlay/contract/index.ts'
+import type { Host, PluginCheck } from '../../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { nodeName, VolumeSession } from '../../protocol/index.ts'
 import type { FileReader, FileWriter, Member, Stores, Volumes } from '../../protocol/index.ts'
 import type { TransferRecord, TransferReport, Transfers } from '../transfers/index.ts'
 import type { NewArchiving, NewRecall } from './schemas.ts'
 import type { Archive } from './settings.ts'
+import { ArchiveState } from './state.ts'
 
 /** How long a failed recall answers the jobs that ask for it again, so that they do not keep a broken archive busy. */
 const FAILURE_MS = 10 * 60_000
@@ -22,10 +23,12 @@ export interface ArchivesDependencies {
 export class Archives {
   readonly #dependencies: ArchivesDependencies
   readonly #archives: ReadonlyMap<string, Archive>
+  readonly #states: ReadonlyMap<string, ArchiveState>
 
   constructor(dependencies: ArchivesDependencies, archives: ReadonlyMap<string, Archive>) {
     this.#dependencies = dependencies
     this.#archives = archives
+    this.#states = new Map(Array.from(archives.keys(), (name) => [name, new ArchiveState()]))
   }
 
   /** Queues the archiving of a path, unless the same is under way. */
@@ -36,7 +39,7 @@ export class Archives {
   ): Promise<TransferReport> {
     const { host, volumes } = this.#dependencies
     const archive = this.#find(name)
-    this.#requireMember(archive, member.id)
+    this.#requireStorable(archive, member.id)
     const session = new VolumeSession(volumes.of(volume), { ...member, bypassesBranch: true }, host)
     // An earlier authorisation of this node may be about to expire.
     if (member.word)
@@ -46,6 +49,7 @@ export class Archives {
     await session.query('entry', { type: 'look', place: { path }, isLink: false })
     // The grid's policy would otherwise refuse the first bundle only once it is stored.
     await session.execute('archived', { type: 'archive', place: { path }, archive: archive.name, frees, files: [] })
+    this.#stateOf(archive).rejection = undefined
     const task = { task: 'archive', member: member.id, from: { volume, path }, to: locationOf(archive), frees } as const
     const same = transfers
       .records()
@@ -59,10 +63,11 @@ export class Archives {
     { volume, archive: name, files, isRepeated }: NewRecall,
   ): Promise<TransferReport[]> {
     const { host, volumes } = this.#dependencies
+    const archive = this.#find(name)
     const task = {
       task: 'recall',
       member: host.self,
-      from: locationOf(this.#find(name)),
+      from: locationOf(archive),
       to: { volume, path: '/' },
     } as const
     // Only those who may read a file have its key.
@@ -70,6 +75,7 @@ export class Archives {
     await volumes
       .of(volume)
       .query('archive-block', { type: 'archive-block', map, key: Buffer.from(key, 'base64'), block: 0 })
+    if (!isRepeated) this.#stateOf(archive).rejection = undefined
     const left = new Map(files.map((file) => [file.key, file]))
     const covering: TransferReport[] = []
     for (const record of transfers.records().toReversed()) {
@@ -86,8 +92,25 @@ export class Archives {
   async attempt(record: TransferRecord, signal: AbortSignal): Promise<void> {
     const { url } = [record.from, record.to].find((location) => 'url' in location)!
     const archive = this.#find(new URL(url).pathname)
-    if (record.task === 'archive') this.#requireMember(archive, record.member)
-    await (await import('./attempt.ts')).attempt(record, archive, this.#dependencies, signal)
+    if (record.task === 'archive') this.#requireStorable(archive, record.member)
+    const { attempt } = await import('./attempt.ts')
+    await attempt(record, { archive, state: this.#stateOf(archive) }, this.#dependencies, signal)
+  }
+
+  /** Tries each archive, even if it has rejected the credentials. Call it only when a person asks. */
+  tryAll(): Promise<PluginCheck[]> {
+    const { log } = this.#dependencies.host
+    const tryOne = async (archive: Archive): Promise<PluginCheck> => {
+      const state = new ArchiveState()
+      const check = await (await import('./trial.ts')).tryArchive({ archive, state, log })
+      this.#stateOf(archive).rejection = state.rejection
+      return check
+    }
+    return Promise.all(Array.from(this.#archives.values(), tryOne))
+  }
+
+  #stateOf({ name }: Archive): ArchiveState {
+    return this.#states.get(name)!
   }
 
   /** Returns the archive with this name or, without one, the only archive. */
@@ -102,6 +125,11 @@ export class Archives {
           ? `its archives are ${names.join(', ')}; name one with --to`
           : 'its owner can add one under plugins.xfs.archives; for another machine, use --to MACHINE:NAME',
     })
+  }
+
+  #requireStorable(archive: Archive, member: string): void {
+    this.#requireMember(archive, member)
+    if (archive.refusal) throw archive.refusal
   }
 
   #requireMember({ name, members }: Archive, member: string): void {

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { ARCHIVED_COUNT_MAX, OBJECT_BYTES_MAX, posixError, type ArchiveEntry } from '../../protocol/index.ts'
 import { readObjects } from './bundle-reader.ts'
@@ -9,14 +8,18 @@ import type { Run } from './run.ts'
 
 /** The maximum number of files in a bundle, and of earlier copies that wait to be checked. */
 const FILES_COUNT_MAX = 10_000
+/** The maximum number of files whose bundles are stored but not yet read back. Each takes about 1 KiB of memory. */
+const UNVERIFIED_COUNT_MAX = 100_000
 
 type File = ArchiveEntry & Required<Pick<ArchiveEntry, 'contents'>>
 type CopiedFile = File & Required<Pick<ArchiveEntry, 'copy'>>
 type Stored = Placed & { readonly file: File; readonly bundle: string }
+type Sent = { readonly bundle: string; readonly bytes: number; readonly sha256: string }
 
 /**
  * Copies a tree to an archive. The catalog hears of a copy, and frees a file, only after this run has read that copy
- * back from the archive. A second run copies only what has changed.
+ * back from the archive. That can take hours, so it stores the next bundles meanwhile. A second run copies only what has
+ * changed.
  */
 export class Archiving {
   readonly #run: Run
@@ -29,6 +32,10 @@ export class Archiving {
   readonly #seen = new Set<number>()
   readonly #unchecked: CopiedFile[] = []
   readonly #freed: Stored[] = []
+  /** The bundles that are being read back. Their promises never reject. */
+  readonly #unverified = new Map<Promise<void>, { readonly filesCount: number; readonly bytes: number }>()
+  /** The first failure to read a bundle back, after which no more are stored. */
+  #fault: { readonly thrown: unknown } | undefined
   #hasStored = false
 
   constructor(run: Run, path: string, frees: boolean) {
@@ -50,8 +57,11 @@ export class Archiving {
       // Directories, links and empty files cannot be recorded, so they go along only with new data.
       if (this.#bundled.size > 0 || this.#hasStored) await this.#storeBundle()
     } finally {
+      // Each stored bundle is settled by itself, whatever became of the others.
+      await Promise.all(this.#unverified.keys())
       await this.#writer?.close()
     }
+    if (this.#fault) throw this.#fault.thrown
   }
 
   async #take(entry: ArchiveEntry): Promise<void> {
@@ -76,6 +86,7 @@ export class Archiving {
     const { path, contents, sizeBytes } = file
     const isFull = (this.#writer?.sizeBytes ?? 0) + sizeBytes > archive.bundleBytes
     if (this.#bundled.size >= (isFull ? 1 : FILES_COUNT_MAX)) await this.#storeBundle()
+    if (this.#bundled.size === 0) await this.#awaitRoom(Math.max(sizeBytes, archive.bundleBytes))
     const writer = await this.#openBundle()
     try {
       if (sizeBytes > OBJECT_BYTES_MAX) await site.requireRoom(sizeBytes)
@@ -92,6 +103,18 @@ export class Archiving {
     }
   }
 
+  /** Waits until a bundle of this size can be written while earlier ones come back. */
+  async #awaitRoom(bytes: number): Promise<void> {
+    while (this.#unverified.size > 0) {
+      const waiting = [...this.#unverified]
+      const filesCount = waiting.reduce((sum, [, bundle]) => sum + bundle.filesCount, 0)
+      const largestBytes = waiting.reduce((most, [, bundle]) => Math.max(most, bundle.bytes), 0)
+      if (filesCount < UNVERIFIED_COUNT_MAX && (await this.#run.site.hasRoomToSpare(bytes + largestBytes))) break
+      await Promise.race(waiting.map(([verifying]) => verifying))
+    }
+    if (this.#fault) throw this.#fault.thrown
+  }
+
   async #openBundle(): Promise<BundleWriter> {
     const { site, volume, isEncrypted } = this.#run
     this.#writer ??= await BundleWriter.create(site.outgoing, { name: volume.name, isEncrypted })
@@ -99,20 +122,31 @@ export class Archiving {
   }
 
   async #storeBundle(): Promise<void> {
-    const { site, done, signal } = this.#run
+    const { site, signal } = this.#run
     if (!this.#writer) return
+    if (this.#fault) throw this.#fault.thrown
     const bundle = site.nameBundle()
     await this.#writer.finish(bundle)
+    const bytes = this.#writer.sizeBytes
     this.#writer = undefined
     const sha256 = await hashFile(site.outgoing, signal)
     await site.put(bundle)
-    await site.get(bundle)
-    if ((await hashFile(site.incoming, signal)) !== sha256)
-      throw site.failure(`${bundle} came back different from what was stored, so its files stay on disk`)
-    await rm(site.incoming)
-    done.filesCount += await this.#record(Array.from(this.#bundled.values(), (placed) => ({ ...placed, bundle })))
+    const stored = Array.from(this.#bundled.values(), (placed) => ({ ...placed, bundle }))
     this.#bundled.clear()
     this.#hasStored = true
+    const verifying: Promise<void> = this.#verify({ bundle, bytes, sha256 }, stored)
+      .catch((thrown: unknown) => void (this.#fault ??= { thrown }))
+      .finally(() => this.#unverified.delete(verifying))
+    this.#unverified.set(verifying, { filesCount: stored.length, bytes })
+  }
+
+  /** Reads a new bundle back, and records its files if it is unchanged. */
+  async #verify({ bundle, bytes, sha256 }: Sent, stored: Stored[]): Promise<void> {
+    const { site, done, signal } = this.#run
+    if ((await site.fetch(bundle, bytes, (path) => hashFile(path, signal))) !== sha256)
+      throw site.failure(`${bundle} came back different from what was stored, so its files stay on disk`)
+    const recordedCount = await this.#record(stored)
+    done.filesCount += recordedCount
   }
 
   /**
@@ -120,28 +154,39 @@ export class Archiving {
    * take over an archive.
    */
   async #checkEarlierCopies(): Promise<void> {
-    const { failures } = this.#run
-    for (const [bundle, files] of Map.groupBy(this.#unchecked.splice(0), ({ copy }) => copy.bundle)) {
-      const missing = await faultOf(this.#run.site.get(bundle))
-      const faults = new Map<CopiedFile, string | undefined>()
-      for (const file of files) faults.set(file, missing ?? (await faultOf(this.#rebuild(file))))
-      await this.#record(files.filter((file) => !faults.get(file)).map((file) => ({ ...file.copy, file })))
-      for (const file of files.filter((one) => faults.get(one))) {
-        if (!file.copy.isFreed) await this.#copy(file)
-        else {
-          const message = `${file.path} is freed, and this is not its archive (${faults.get(file)})`
-          failures.add(file.path, new RoostError('TRANSFER_FAILED', message, { hint: 'to move it, recall it first' }))
-        }
+    const bundles = Map.groupBy(this.#unchecked.splice(0), ({ copy }) => copy.bundle)
+    const faults = await Promise.all(Array.from(bundles, ([bundle, files]) => this.#checkBundle(bundle, files)))
+    for (const [file, fault] of faults.flatMap((ofBundle) => [...ofBundle])) {
+      if (!file.copy.isFreed) await this.#copy(file)
+      else {
+        const message = `${file.path} is freed, and this is not its archive (${fault})`
+        const error = new RoostError('TRANSFER_FAILED', message, { hint: 'to move it, recall it first' })
+        this.#run.failures.add(file.path, error)
       }
     }
   }
 
+  /** Records the good copies in an earlier bundle. Returns what is wrong with each of the others. */
+  async #checkBundle(bundle: string, files: readonly CopiedFile[]): Promise<Map<CopiedFile, string>> {
+    const faults = new Map<CopiedFile, string>()
+    const bytes = Math.max(...files.map(({ copy, sizeBytes }) => copy.offset + sizeBytes))
+    const checking = this.#run.site.fetch(bundle, bytes, async (path) => {
+      for (const file of files) {
+        const fault = await faultOf(this.#rebuild(file, path))
+        if (fault !== undefined) faults.set(file, fault)
+      }
+    })
+    const missing = await faultOf(checking)
+    if (missing !== undefined) return new Map(files.map((file) => [file, missing]))
+    await this.#record(files.filter((file) => !faults.has(file)).map((file) => ({ ...file.copy, file })))
+    return faults
+  }
+
   /** Does all that a recall would, except that it stores nothing. */
-  async #rebuild({ contents, copy: { offset }, sizeBytes }: CopiedFile): Promise<void> {
-    const { site, volume, isEncrypted, signal } = this.#run
+  async #rebuild({ contents, copy: { offset }, sizeBytes }: CopiedFile, bundlePath: string): Promise<void> {
+    const { volume, isEncrypted, signal } = this.#run
     const chunks = volume.chunksOf({ ...contents, sizeBytes })
-    for await (const _ of readObjects(site.incoming, { offset, sizeBytes, isEncrypted, chunks }))
-      signal.throwIfAborted()
+    for await (const _ of readObjects(bundlePath, { offset, sizeBytes, isEncrypted, chunks })) signal.throwIfAborted()
   }
 
   /** Releases whatever a failed recall has brought back of files that are still freed. */

@@ -9,7 +9,7 @@ const LOOKUPS_COUNT = 16
 
 type FreedFile = FileMap & { readonly bundle: string; readonly offset: number }
 
-/** Brings freed maps back from an archive. It fetches each bundle once, and goes on if one of them is bad. */
+/** Brings freed maps back from an archive. It asks for all bundles at once, and goes on if one of them is bad. */
 export class Recalling {
   readonly #run: Run
   /** What the next command will register. */
@@ -21,15 +21,21 @@ export class Recalling {
   }
 
   async run(wanted: readonly FileMap[]): Promise<void> {
+    const bundles = Map.groupBy(await this.#findFreed(wanted), (file) => file.bundle)
+    await Promise.all(Array.from(bundles, ([bundle, files]) => this.#recallBundle(bundle, files)))
+  }
+
+  async #recallBundle(bundle: string, files: readonly FreedFile[]): Promise<void> {
     const { site, failures } = this.#run
-    for (const [bundle, files] of Map.groupBy(await this.#findFreed(wanted), (file) => file.bundle))
-      try {
-        await site.get(bundle)
-        for (const file of files) await this.#recall(file)
+    const { offset, sizeBytes } = files.at(-1)!
+    try {
+      await site.fetch(bundle, offset + sizeBytes, async (path) => {
+        for (const file of files) await this.#recall(file, path)
         await this.#register()
-      } catch (thrown) {
-        failures.add(bundle, thrown)
-      }
+      })
+    } catch (thrown) {
+      failures.add(bundle, thrown)
+    }
   }
 
   /** Leaves out the files that have been recalled or deleted since they were asked for. */
@@ -49,11 +55,11 @@ export class Recalling {
     return freed.sort((one, other) => one.offset - other.offset)
   }
 
-  async #recall(file: FreedFile): Promise<void> {
+  async #recall(file: FreedFile, bundlePath: string): Promise<void> {
     const { site, volume, writer, stores, isEncrypted, done, failures, signal } = this.#run
     const { map, bundle } = file
     const offers = await stores.matching((await volume.known()).where).offers()
-    const objects = readObjects(site.incoming, { ...file, isEncrypted, chunks: volume.chunksOf(file) })
+    const objects = readObjects(bundlePath, { ...file, isEncrypted, chunks: volume.chunksOf(file) })
     try {
       for await (const { chunk, object } of objects) {
         signal.throwIfAborted()

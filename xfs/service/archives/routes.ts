@@ -9,7 +9,14 @@ import { volumeParamsSchema } from '../schemas.ts'
 import { transferSchema, type Transfers } from '../transfers/index.ts'
 import type { Archives } from './archives.ts'
 import type { RemoteArchives } from './remote-archives.ts'
-import { newArchivingSchema, newRecallSchema, nodeQuerySchema, pathSchema, recallsSchema } from './schemas.ts'
+import {
+  checkSchema,
+  newArchivingSchema,
+  newRecallSchema,
+  nodeQuerySchema,
+  pathSchema,
+  recallsSchema,
+} from './schemas.ts'
 
 export const routes = {
   archive: route('POST /volumes/{volume}/archive', {
@@ -31,6 +38,11 @@ export const routes = {
     isInternal: true,
     request: { body: jsonBody(newRecallSchema) },
     responses: json(z.object({ transfers: z.array(transferSchema) }), 'The transfers that cover the maps'),
+  }),
+  trial: route('POST /archives/test', {
+    summary: "Store a small file in each of this node's archives, and read it back",
+    access: { callers: ['owner'], console: false },
+    responses: json(z.object({ checks: z.array(checkSchema) }), 'The findings'),
   }),
   progress: route('GET /archive-transfers/{transfer}', {
     summary: 'Get the progress of a transfer to or from an archive',
@@ -73,6 +85,7 @@ export function archiveRoutes({ self, archives, remote, transfers, members, file
     .openapi(routes.startRecall, async (context) =>
       context.json({ transfers: await archives.startRecall(transfers, context.req.valid('json')) }, 200),
     )
+    .openapi(routes.trial, async (context) => context.json({ checks: await archives.tryAll() }, 200))
     .openapi(routes.progress, async (context) => {
       const [{ transfer: id }, { node }] = [context.req.valid('param'), context.req.valid('query')]
       const transfer = isForwarded(node, context.env.caller) ? await remote.transfer(node, id) : transfers.get(id)

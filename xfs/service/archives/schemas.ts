@@ -34,6 +34,13 @@ export const recallsSchema = z.object({
     .openapi({ description: 'Why some of the files could not be asked for.' }),
 })
 
+export const checkSchema = z.object({
+  name: z.string(),
+  state: z.enum(['ok', 'warning', 'failed']),
+  detail: z.string(),
+  hint: z.string().optional(),
+})
+
 export type NewArchiving = z.infer<typeof newArchivingSchema>
 export type NewRecall = z.infer<typeof newRecallSchema>
 export type Recalls = z.infer<typeof recallsSchema>

@@ -21,7 +21,7 @@ const archive = (path: string) => nas.run('fs', 'archive', '--to', 'tape', '--fr
 const failure = (text: string | RegExp) => ({ status: expect.not.toBeOneOf([0]), stderr: expect.stringMatching(text) })
 
 beforeAll(async () => {
-  const archives = { tape: tape.settings, shared: { ...tape.settings, members: ['bob'] } }
+  const archives = { tape: tape.settings, shared: { ...tape.settings, members: ['bob'], bundle: '1KiB' } }
   const plugins = { aem: { users: false }, xfs: { archives } }
   nas.configure(JSON.stringify({ name: 'nas', 'user-name': 'ann', plugins }))
   nas.env['ROOST_PORT'] = String(await findFreePort())
@@ -136,4 +136,22 @@ test('an array recalls the files that its parameters name, and no others', async
   for (const [element, stdout] of Object.entries({ 0: 'x', 2: 'y' }))
     expect(await nas.run('logs', `${id}_${element}`)).toMatchObject({ status: 0, stdout })
   expect([await stateOf('/runs/x.dat'), await stateOf('/runs/z.dat')]).toEqual(['copied', 'freed'])
+})
+
+test('stores further bundles while one is on its way back, and frees only what has come back', async () => {
+  await nas.json('fs', 'mkdir', 'lab:/cold')
+  for (const name of ['1', '2']) await put(`/cold/${name}`)
+  const bundlesCount = tape.bundles.length
+  using hold = tape.inject('hold-get')
+  const archiving = nas.run('fs', 'archive', '--to', 'shared', '--free', 'lab:/cold')
+  await until('both are stored', () => tape.bundles.length === bundlesCount + 2)
+  expect([await stateOf('/cold/1'), await stateOf('/cold/2')]).toEqual([undefined, undefined])
+  hold[Symbol.dispose]()
+  expect(await archiving).toMatchObject({ status: 0, stdout: 'archived 2 files (32 B), and freed 2 files\n' })
+})
+
+test('the doctor tries each archive', async () => {
+  using _fault = tape.inject('fail-put')
+  const { status, stdout } = await nas.run('doctor')
+  expect([status, stdout.match(/failed +archive \w+ .*drive 3 has jammed/g)?.length]).toEqual([1, 2])
 })
