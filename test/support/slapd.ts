@@ -29,7 +29,8 @@ export async function startSlapd(directory: string, options: SlapdOptions): Prom
     ...['database mdb', `suffix ${SUFFIX}`, `directory ${directory}/mdb`, 'dbnosync', database, ''],
   ]
   writeFileSync(config, lines.join('\n'))
-  if (ldif) execFileSync('/usr/sbin/slapadd', ['-q', '-f', config], { input: ldif, stdio: 'pipe' })
+  // Without a check of the schema, a group can be empty, as in FreeIPA.
+  if (ldif) execFileSync('/usr/sbin/slapadd', ['-q', '-s', '-f', config], { input: ldif, stdio: 'pipe' })
   const slapd = spawn('/usr/sbin/slapd', ['-d', '0', '-f', config, '-h', urls.join(' ')], { stdio: 'ignore', env })
   await untilListening(Number(new URL(urls[0]!).port))
   return slapd

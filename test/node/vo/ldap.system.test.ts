@@ -1,6 +1,6 @@
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
@@ -10,8 +10,10 @@ import { hasSlapd, startSlapd, stopServer, SUFFIX } from '../../support/slapd.ts
 
 const PEOPLE = `ou=people,${SUFFIX}`
 const PASSWORD = 'two wörds '
-/** More than slapd's default limit of 500, which only paged searches may exceed here. */
+/** More than slapd's default limit of 500, which holds for all pages together. */
 const OTHERS_COUNT = 600
+
+const ODD = `cn=Doe\\2C J (*),${PEOPLE}`
 
 const user = (uid: string): string => `uid=${uid},${PEOPLE}`
 const group = (name: string): string => `cn=${name},${SUFFIX}`
@@ -85,8 +87,7 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
       urls: [`ldap://127.0.0.1:${port}`, `ldaps://127.0.0.1:${tlsPort}`],
       global: `attributeoptions range=\nTLSCertificateFile ${at('cert.pem')}\nTLSCertificateKeyFile ${at('cert.key')}`,
       database: [
-        `limits dn.exact="${group('reader')}" size=500 size.prtotal=unlimited`,
-        `limits dn.exact="${group('limited')}" size=250`,
+        `limits dn.exact="${group('limited')}" size=50`,
         `access to dn.exact="${user('hidden')}" by * none`,
         `access to dn.exact="${group('secret')}" attrs=member by * none`,
         'access to * by users read by anonymous auth',
@@ -104,11 +105,14 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
         ...['reader', 'limited'].map(account),
         person('asmith', `employeeNumber: ${ids['alice']}`),
         ...[...crowd, 'hidden'].map((uid) => person(uid)),
-        // He is on the last page.
         person('bjones', `employeeNumber: ${ids['bob']}`),
         posix('posix', 'asmith', ...crowd, 'bjones'),
         posix('nobody'),
+        entry(ODD, 'objectClass: inetOrgPerson', 'uid: odd', 'cn: Doe, J (*)', 'sn: x'),
         ofNames('inner', [user('BJones'), group('outer')]),
+        ofNames('vacant', []),
+        ofNames('crowd', [...crowd.map(user), ODD, group('vacant'), user('asmith')]),
+        ofNames('abroad', [user('asmith'), `uid=x,ou=far,${SUFFIX}`]),
         ofNames('outer', [group('inner'), user('user1')]),
         ofNames('strangers', [user('user1')]),
         ofNames('partly', [user('asmith'), user('hidden')]),
@@ -125,7 +129,7 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
     for (const machine of [admin, ...others]) await machine.end()
   })
 
-  test('shows its changes, makes them from paged replies, and then has nothing to do', async () => {
+  test("shows its changes, makes them in spite of the server's size limit, and then has nothing to do", async () => {
     await add('physics', 'bjones')
     const groups = { physics: group('posix'), admin: group('outer') }
     const dryRun = await sync({ groups }, '--dry-run')
@@ -148,9 +152,37 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
     expect(again).toMatchObject({ status: 0, stdout: 'physics: no changes\nadmin: no changes\n' })
   })
 
+  test('reads a large group with an empty one in it, from a root that refers to other servers', async () => {
+    const { groups } = JSON.parse((await sync({ base: SUFFIX, groups: { many: group('crowd') } }, '--json')).stdout)
+    expect(groups[0].unmatched).toHaveLength(OTHERS_COUNT + 1)
+    expect(await inGroup('many')).toEqual(['alice'])
+  })
+
+  test('refuses the references of a server that ignores the domain scope control', async () => {
+    mkdirSync(at('bin'))
+    writeFileSync(at('bin/ldapsearch'), '#!/bin/bash\nexec /usr/bin/ldapsearch "${@/domainScope/1.2.3}"', {
+      mode: 0o755,
+    })
+    const { PATH } = admin.env
+    admin.env['PATH'] = `${at('bin')}:${PATH}`
+    onTestFinished(() => void Object.assign(admin.env, { PATH }))
+    const { status, stderr } = await sync({ base: SUFFIX, groups: { kept: group('posix') } })
+    expect([status, stderr]).toEqual([1, expect.stringContaining('the server refers to ldap://127.0.0.1:1')])
+    expect(await inGroup('kept')).toHaveLength(3)
+  })
+
+  test('does not send a rejected password again until its file changes', async () => {
+    const settings = { 'password-file': 'wrong', groups: { kept: group('posix') } }
+    for (const message of ['Invalid credentials', 'is not sent again'])
+      expect(await sync(settings)).toMatchObject({ status: 1, stderr: expect.stringContaining(message) })
+    expect(await inGroup('kept')).toHaveLength(3)
+    writeFileSync(at('wrong'), PASSWORD)
+    expect(await sync(settings, '--dry-run')).toMatchObject({ status: 0 })
+  })
+
   test.each<[string, object, string]>([
-    ['a size limit on a later page', { 'bind-dn': group('limited') }, 'Size limit exceeded'],
-    ['a referral below the base', { base: SUFFIX }, 'the server refers to ldap://127.0.0.1:1'],
+    ['a size limit below the page size', { 'bind-dn': group('limited') }, 'Size limit exceeded'],
+    ['a user on another server', { base: SUFFIX, groups: { kept: group('abroad') } }, 'Referral'],
     ['a group on another server', { groups: { kept: `cn=x,ou=far,${SUFFIX}` } }, 'Referral'],
     ['a ranged attribute', { groups: { kept: group('ranged') } }, 'sent only member;range=0-0'],
     ['an empty group', { groups: { kept: group('nobody') } }, 'has no users'],
@@ -164,7 +196,6 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
       'Insufficient access',
     ],
     ['a base without users', { base: group('reader') }, 'has no readable entry'],
-    ['a wrong password', { 'password-file': 'wrong' }, 'Invalid credentials'],
     ['an empty password', { 'password-file': 'empty' }, 'is empty'],
     ['an untrusted certificate', { 'ca-file': 'other.pem' }, 'ldap_start_tls'],
     ['a name in place of an id', { users: { bjones: 'bob' } }, 'users.bjones: members choose their own names'],
@@ -177,7 +208,7 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
     expect(await inGroup('kept')).toHaveLength(3)
   })
 
-  test('removes nobody if the connection breaks between pages', async () => {
+  test('removes nobody if the connection breaks midway', async () => {
     let passedBytes = 0
     const proxy = createServer((client) => {
       const server = connect({ host: '127.0.0.1', port })

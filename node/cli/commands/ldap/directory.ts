@@ -1,5 +1,6 @@
 import { oneLine } from '../../../../lib/terminal/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
+import { equalityFilter, nameFilter } from './filters.ts'
 import type { LdapEntry, LdapSearch } from './ldapsearch.ts'
 import type { SyncFile } from './sync-file.ts'
 
@@ -17,14 +18,23 @@ export interface LdapGroup {
 
 /** The most entries to read one by one for a group: nested groups, and users outside the base. */
 const LOOKUPS_COUNT_MAX = 1_000
+/** The most users to ask for in one search. Servers limit a reply to 500 entries or more, whatever its pages. */
+const BATCH_COUNT_MAX = 100
+/** How many searches run at once. Each is a process and a connection. */
+const SEARCHES_COUNT_MAX = 4
 
-/** The users of a directory, and the groups that they are in. Logins and names are compared without regard to case. */
+/**
+ * The groups of a directory, with their users. It asks only for the users whom a group or the file names, because servers
+ * refuse to list all. Logins and names are compared without regard to case.
+ */
 export class LdapDirectory {
   readonly #file: SyncFile
   readonly #search: LdapSearch
   readonly #listed: ReadonlyMap<string, [login: string, id: string][]>
   readonly #byName = new Map<string, LdapEntry>()
   readonly #byLogin = new Map<string, LdapEntry[]>()
+  /** The filters whose users are all known. */
+  readonly #asked = new Set<string>()
 
   private constructor(file: SyncFile, search: LdapSearch) {
     this.#file = file
@@ -32,45 +42,53 @@ export class LdapDirectory {
     this.#listed = Map.groupBy(Object.entries(file.users ?? {}), ([login]) => login.toLowerCase())
   }
 
-  /** Reads all users below the base. Throws `LDAP_FAILED` if there are none, or the reply is not whole. */
-  static async read(file: SyncFile, search: LdapSearch): Promise<LdapDirectory> {
-    const { base, 'login-attribute': loginAttribute } = file
+  /** Reads the users in the file. Throws `LDAP_FAILED` if the base has no users, or a reply is not whole. */
+  static async open(file: SyncFile, search: LdapSearch): Promise<LdapDirectory> {
+    const { base, 'login-attribute': login } = file
+    // This search runs alone, so that a wrong password is tried only once.
+    const [anyone] = await search({ base, scope: 'sub', filter: `(${login}=*)`, attributes: [login], isSample: true })
+    if (!anyone?.has(login.toLowerCase()))
+      throw new RoostError('LDAP_FAILED', `${base} has no readable entry with the attribute ${login}`, {
+        hint: 'check `base`, `login-attribute`, and what `bind-dn` may read',
+      })
     const directory = new LdapDirectory(file, search)
-    const filter = `(${loginAttribute}=*)`
-    const entries = await search({ base, scope: 'sub', filter, attributes: directory.#userAttributes })
-    for (const entry of entries) directory.#add(entry)
-    if (directory.#byLogin.size > 0) return directory
-    throw new RoostError('LDAP_FAILED', `${base} has no readable entry with the attribute ${loginAttribute}`, {
-      hint: 'check `base`, `login-attribute`, and what `bind-dn` may read',
-    })
+    await directory.#readLogins(Object.keys(file.users ?? {}))
+    return directory
   }
 
   /** Reads a group with the groups nested in it. Throws `LDAP_FAILED` if it is not there, or a reply is not whole. */
   async group(name: string): Promise<LdapGroup> {
+    const top = await this.#lookUp(name)
+    if (!top || !isGroupEntry(top)) throw failure(`${name} is not a group, does not exist, or is unreadable`)
     const users = new Set<LdapEntry>()
     const missing = new Set<string>()
-    // The iteration also visits the names that it adds.
-    const names = new Map([[name.toLowerCase(), name]])
+    const seen = new Set([name.toLowerCase()])
+    // The iteration also visits the groups that it adds.
+    const groups = [top]
     let lookupsCount = 0
-    for (const [key, dn] of names) {
-      const known = this.#byName.get(key)
-      if (!known) lookupsCount++
+    for (const group of groups) {
+      const names = membersOf(group).filter((dn) => !seen.has(dn.toLowerCase()))
+      for (const dn of names) seen.add(dn.toLowerCase())
+      const logins = group.get('memberuid') ?? []
+      await this.#readUsers(names.flatMap((dn) => nameFilter(dn) ?? []))
+      await this.#readLogins(logins)
+      lookupsCount += names.filter((dn) => !this.#byName.has(dn.toLowerCase())).length
       if (lookupsCount > LOOKUPS_COUNT_MAX)
         throw failure(`${name} lists over ${LOOKUPS_COUNT_MAX} entries that are not users below \`base\``)
-      const entry = known ?? (await this.#lookUp(dn))
-      const isGroup = entry !== undefined && isGroupEntry(entry)
-      if (dn === name && !isGroup) throw failure(`${name} is not a group, does not exist, or is unreadable`)
-      if (entry && isGroup) {
-        if (dn !== name && hidesMembers(entry)) missing.add(dn)
-        for (const member of membersOf(entry))
-          if (!names.has(member.toLowerCase())) names.set(member.toLowerCase(), member)
-        for (const login of entry.get('memberuid') ?? []) {
-          const user = this.#withLogin(login)
-          if (user) users.add(user)
-          else missing.add(login)
-        }
-      } else if (entry && this.#loginsOf(entry).length > 0) users.add(entry)
-      else missing.add(dn)
+      const entries = await searchEach(names, async (dn) => this.#byName.get(dn.toLowerCase()) ?? this.#lookUp(dn))
+      for (const [at, dn] of names.entries()) {
+        const entry = entries[at]
+        if (entry && isGroupEntry(entry)) {
+          groups.push(entry)
+          if (await this.#hidesMembers(dn, entry)) missing.add(dn)
+        } else if (entry && this.#loginsOf(entry).length > 0) users.add(entry)
+        else missing.add(dn)
+      }
+      for (const login of logins) {
+        const user = this.#withLogin(login)
+        if (user) users.add(user)
+        else missing.add(login)
+      }
     }
     return { users: [...users].map((entry) => this.#userOf(entry)), missing: [...missing] }
   }
@@ -82,9 +100,35 @@ export class LdapDirectory {
 
   #add(entry: LdapEntry): void {
     // Active Directory's groups have logins too.
-    if (isGroupEntry(entry)) return
+    if (isGroupEntry(entry) || this.#byName.has(nameOf(entry))) return
     this.#byName.set(nameOf(entry), entry)
     for (const login of this.#loginsOf(entry)) this.#byLogin.set(login, [...(this.#byLogin.get(login) ?? []), entry])
+  }
+
+  /** Reads the users below the base who match any of these filters. */
+  async #readUsers(filters: readonly string[]): Promise<void> {
+    const { base, 'login-attribute': loginAttribute, 'page-size': pageCount } = this.#file
+    const unasked = [...new Set(filters)].filter((filter) => !this.#asked.has(filter))
+    const replies = await searchEach(batchesOf(unasked, Math.min(pageCount, BATCH_COUNT_MAX)), (batch) => {
+      const filter = `(&(${loginAttribute}=*)(|${batch.join('')}))`
+      return this.#search({ base, scope: 'sub', filter, attributes: this.#userAttributes })
+    })
+    for (const entry of replies.flat()) this.#add(entry)
+    for (const filter of unasked) this.#asked.add(filter)
+  }
+
+  #readLogins(logins: readonly string[]): Promise<void> {
+    return this.#readUsers(logins.map((login) => equalityFilter(this.#file['login-attribute'], login)))
+  }
+
+  /**
+   * Checks whether a group's members were left out of the reply. RFC 4519 demands a member in these classes, but FreeIPA
+   * does not. A server confirms that an attribute is absent only to those who may search it.
+   */
+  async #hidesMembers(base: string, group: LdapEntry): Promise<boolean> {
+    if (!hasClass(group, /^groupOf(Unique)?Names$/i) || group.has('member') || group.has('uniquemember')) return false
+    const filter = hasClass(group, /^groupOfNames$/i) ? '(!(member=*))' : '(!(uniqueMember=*))'
+    return (await this.#search({ base, scope: 'base', filter, attributes: ['objectClass'] })).length === 0
   }
 
   async #lookUp(base: string): Promise<LdapEntry | undefined> {
@@ -116,16 +160,27 @@ export class LdapDirectory {
   }
 }
 
-/** An account may also be its user's private group. */
-function isGroupEntry(entry: LdapEntry): boolean {
-  const has = (pattern: RegExp): boolean => (entry.get('objectclass') ?? []).some((name) => pattern.test(name))
-  return has(/^(posixGroup|group|groupOf\w+)$/i) && !has(/^posixAccount$/i)
+/** Runs a few searches at a time, and starts no more after a failure. */
+async function searchEach<Item, Reply>(
+  items: readonly Item[],
+  search: (item: Item) => Promise<Reply>,
+): Promise<Reply[]> {
+  const replies: Reply[] = []
+  for (const batch of batchesOf(items, SEARCHES_COUNT_MAX)) replies.push(...(await Promise.all(batch.map(search))))
+  return replies
 }
 
-/** RFC 4519 demands a member in these classes, so a reply without one may have left them out. */
-function hidesMembers(group: LdapEntry): boolean {
-  const needsMember = (group.get('objectclass') ?? []).some((name) => /^groupOf(Unique)?Names$/i.test(name))
-  return needsMember && !group.has('member') && !group.has('uniquemember')
+function batchesOf<Item>(items: readonly Item[], count: number): Item[][] {
+  return [...Map.groupBy(items, (_, at) => Math.floor(at / count)).values()]
+}
+
+/** An account may also be its user's private group. */
+function isGroupEntry(entry: LdapEntry): boolean {
+  return hasClass(entry, /^(posixGroup|group|groupOf\w+)$/i) && !hasClass(entry, /^posixAccount$/i)
+}
+
+function hasClass(entry: LdapEntry, pattern: RegExp): boolean {
+  return (entry.get('objectclass') ?? []).some((name) => pattern.test(name))
 }
 
 /** Returns the names that a group lists. An empty one is a placeholder, since the schema demands a member. */

@@ -11,6 +11,13 @@ interface LdapQuery {
   readonly scope: 'base' | 'sub'
   readonly filter: string
   readonly attributes: readonly string[]
+  /** Asks for any one of the matching entries. */
+  readonly isSample?: boolean
+}
+
+interface Login {
+  readonly password: string | undefined
+  onRejected(): void
 }
 
 /** Returns all matching entries, or none if the base does not exist. Throws `LDAP_FAILED` unless the reply is whole. */
@@ -18,12 +25,14 @@ export type LdapSearch = (query: LdapQuery) => Promise<LdapEntry[]>
 
 const CONNECT_TIMEOUT_S = 15
 const SEARCH_TIMEOUT_MS = 300_000
-/** Enough for about a million users. */
+/** Enough for a group of some million users. */
 const REPLY_BYTES_MAX = 256 * 1024 ** 2
 
 /** The exit statuses of ldapsearch are the result codes of RFC 4511. */
+const SIZE_LIMIT_EXCEEDED = 4
 const NO_SUCH_OBJECT = 32
-const LIMIT_HINT = "narrow `base`, lower `page-size`, or ask the directory's admin to raise the limit for `bind-dn`"
+const INVALID_CREDENTIALS = 49
+const LIMIT_HINT = "lower `page-size`, or ask the directory's admin to raise the limit for `bind-dn`"
 const REFERRAL_HINT = 'use the server that holds those entries, or a `base` without referrals, such as an OU'
 const CONNECT_HINT = 'check `url`, that the server is up and offers TLS, and that its certificate matches `ca-file`'
 const HINTS: Readonly<Record<number, string>> = {
@@ -36,8 +45,11 @@ const HINTS: Readonly<Record<number, string>> = {
   255: CONNECT_HINT,
 }
 
-/** Returns a function that searches with OpenLDAP's ldapsearch. The password travels on its standard input. */
-export function ldapSearcher(file: SyncFile, password: string | undefined, signal: AbortSignal): LdapSearch {
+/**
+ * Returns a function that searches with OpenLDAP's ldapsearch. The password travels on its standard input, and is not
+ * sent again once it has been rejected.
+ */
+export function ldapSearcher(file: SyncFile, { password, onRejected }: Login, signal: AbortSignal): LdapSearch {
   const { url, 'bind-dn': bindDn, 'ca-file': caFile } = file
   const connection = [
     ...['-x', '-H', url, '-o', `nettimeout=${CONNECT_TIMEOUT_S}`],
@@ -51,13 +63,19 @@ export function ldapSearcher(file: SyncFile, password: string | undefined, signa
     LDAPTLS_REQCERT: 'demand',
     ...(caFile && { LDAPTLS_CACERT: caFile }),
   }
-  return async ({ base, scope, filter, attributes }) => {
+  let rejection: RoostError | undefined
+  return async ({ base, scope, filter, attributes, isSample = false }) => {
+    if (rejection) throw rejection
     const failed = (why: string, hint: string | undefined): RoostError =>
       new RoostError('LDAP_FAILED', oneLine(`cannot read ${base} from ${url}: ${why}`), { ...(hint && { hint }) })
-    const paging = scope === 'sub' ? ['-E', `pr=${file['page-size']}/noprompt`] : []
+    const controls = [
+      // Without it, Active Directory refers every search from a domain's root to its other partitions.
+      ...(scope === 'sub' ? ['-E', 'domainScope'] : []),
+      ...(scope === 'sub' && !isSample ? ['-E', `pr=${file['page-size']}/noprompt`] : []),
+    ]
     const { failure, status, startError, stdout, stderr } = await runProgram(
       'ldapsearch',
-      [...connection, ...paging, '-z', '0', '-b', base, '-s', scope, '--', filter, ...attributes],
+      [...connection, ...controls, '-z', isSample ? '1' : '0', '-b', base, '-s', scope, '--', filter, ...attributes],
       { timeoutMs: SEARCH_TIMEOUT_MS, outputBytesMax: REPLY_BYTES_MAX, input: `${password ?? ''}\n`, env, signal },
     )
     signal.throwIfAborted()
@@ -66,11 +84,17 @@ export function ldapSearcher(file: SyncFile, password: string | undefined, signa
     const entries = records.filter((record) => record.has('dn'))
     const others = records.filter((record) => !record.has('dn'))
     if (status === NO_SUCH_OBJECT && entries.length === 0) return []
+    if (status === SIZE_LIMIT_EXCEEDED && isSample) return entries
     const results = others.flatMap((record) => record.get('result') ?? [])
     const refusal = results.find((result) => !result.startsWith('0 '))
     if (failure !== undefined || refusal !== undefined) {
       const complaint = stderr.replace('Enter LDAP Password:', '').trim().replaceAll(/\s+/g, ' ')
-      throw failed(refusal?.replace(/^\d+ /, '') ?? (complaint || `ldapsearch ${failure}`), HINTS[status ?? 0])
+      const error = failed(refusal?.replace(/^\d+ /, '') ?? (complaint || `ldapsearch ${failure}`), HINTS[status ?? 0])
+      if (status === INVALID_CREDENTIALS) {
+        rejection = error
+        onRejected()
+      }
+      throw error
     }
     if (!records.at(-1)?.has('result')) throw failed('the reply ends without a result', undefined)
     const [referral] = others.flatMap((record) => record.get('ref') ?? [])

@@ -7,6 +7,7 @@ import { get, send } from '../../request.ts'
 import type { Session } from '../../session.ts'
 import { LdapDirectory, type LdapGroup } from './directory.ts'
 import { ldapSearcher } from './ldapsearch.ts'
+import { requireUntriedPassword } from './rejected-password.ts'
 import { readSyncFile, type SyncFile } from './sync-file.ts'
 
 /** What is done to one group. With a `problem`, it is left as it is. */
@@ -37,7 +38,9 @@ export async function syncGroups(session: Session, [path = '']: readonly string[
     throw new RoostError('MEMBER_NOT_FOUND', `${path}: users.${unknown[0]}: no member has the id ${unknown[1]}`, {
       hint: 'copy it from `roost vo members --json`, or remove the line',
     })
-  const directory = await LdapDirectory.read(file, ldapSearcher(file, await passwordOf(file, session), session.signal))
+  const password = await passwordOf(file, session)
+  const onRejected = requireUntriedPassword(file, session.stateDir)
+  const directory = await LdapDirectory.open(file, ldapSearcher(file, { password, onRejected }, session.signal))
   const plans: GroupPlan[] = []
   for (const [name, dn] of Object.entries(file.groups)) {
     try {
