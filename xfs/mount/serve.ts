@@ -5,7 +5,7 @@ import { attach, detach, passFence, type MountOrder, type MountStatus } from './
 import { coveredCache, coverOperations } from './cover.ts'
 import { FileSystem, type Ownership } from './file-system.ts'
 import { foreignUid } from './foreign-files.ts'
-import { answer, openDevice } from './fuse/index.ts'
+import { answer, openDevice, TRANSFER_BYTES_MAX } from './fuse/index.ts'
 import { isDirectory } from './namespace.ts'
 import {
   DaemonLink,
@@ -44,6 +44,7 @@ export async function serveMount(options: ServeOptions): Promise<MountStatus> {
       source: `${volume}:${path}`,
       isReadOnly: options.isReadOnly || isInSnapshot(root.id),
       allowsOthers: ownership.isShared || ownership.uid !== process.getuid?.(),
+      readBytesMax: TRANSFER_BYTES_MAX,
     }),
   )
   const kernel = isCovered ? coveredCache(device) : device

@@ -21,7 +21,7 @@ export async function mountVolumes(unit: Unit, directory: UnitDirectory, service
     else if (confinement && isBelow(path, '/tmp')) await makeMountPoint(directory.tmp, relative('/tmp', path))
     hideShares(unit, path)
   }
-  const root = await mkdtemp(join(await realpath(tmpdir()), 'roost-mounts-'))
+  const root = await makeMountRoot()
   const binds = mounts.map((mount, index) => ({
     name: `${mount.volume}:${mount.path}`,
     source: join(root, String(index), COVERED_NAME),
@@ -55,6 +55,16 @@ export async function mountVolumes(unit: Unit, directory: UnitDirectory, service
     }
   }
   unit.activity = undefined
+}
+
+/**
+ * Creates the private directory for a unit's mount points. They take no space, so it is in /tmp even if TMPDIR is
+ * elsewhere: AppArmor's profile for fusermount3 allows few other places.
+ */
+export async function makeMountRoot(): Promise<string> {
+  const makeIn = async (parent: string): Promise<string> => mkdtemp(join(await realpath(parent), 'roost-mounts-'))
+  if (isBelow(await realpath(tmpdir()), '/tmp')) return makeIn(tmpdir())
+  return makeIn('/tmp').catch(() => makeIn(tmpdir()))
 }
 
 /** Releases all mounts. Returns a description of each that may have lost a write. */

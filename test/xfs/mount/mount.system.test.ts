@@ -52,6 +52,10 @@ def code(call, *args):
     await grid.end()
   })
 
+  test('has the kernel split a direct read at 1 MiB, whatever the size of its pages', async () => {
+    expect((await sh('findmnt -no OPTIONS a')).split(',')).toContain('max_read=1048576')
+  })
+
   test('shows what was closed on one node to the next open on another', async () => {
     const output = await sh(`
       test ! -e b/f; echo one >a/f; cat b/f

@@ -24,19 +24,24 @@ export function mountProblem(): RoostError | undefined {
   return undefined
 }
 
+interface MountOptions {
+  readonly source: string
+  readonly isReadOnly: boolean
+  readonly allowsOthers: boolean
+  /** The kernel otherwise limits a direct read only to a number of pages, which have up to 64 KiB. */
+  readonly readBytesMax: number
+}
+
 /** Mounts a FUSE file system, and sends its device through `socket`. */
 export function attach(
   directory: string,
   socket: number,
-  {
-    source,
-    isReadOnly,
-    allowsOthers,
-  }: { readonly source: string; readonly isReadOnly: boolean; readonly allowsOthers: boolean },
+  { source, isReadOnly, allowsOthers, readBytesMax }: MountOptions,
 ): Promise<void> {
   const options = [
     isReadOnly ? 'ro' : 'rw',
     'nosuid,nodev,noatime,default_permissions,subtype=roost',
+    `max_read=${readBytesMax}`,
     `fsname=${source.replaceAll(/[\\,]/g, String.raw`\$&`)}`,
     ...(allowsOthers ? ['allow_other'] : []),
   ]
@@ -66,6 +71,12 @@ async function runHelper(args: readonly string[], socket?: number): Promise<void
   if (message.includes('mount failed: Operation not permitted'))
     throw new RoostError('MOUNT_FAILED', message.trim(), {
       hint: `${HELPER} must be setuid root, and a container needs \`--cap-add SYS_ADMIN\``,
+    })
+  if (message.includes('mount failed: Permission denied'))
+    throw new RoostError('MOUNT_FAILED', `${args.at(-1)}: ${message.trim()}`, {
+      hint:
+        'AppArmor may allow mounts only below your home directory, /mnt, /media, /tmp and /run/user; ' +
+        `choose a directory there, or have an administrator add this one to /etc/apparmor.d/local/${HELPER}`,
     })
   throw new RoostError('MOUNT_FAILED', message.trim() || `${HELPER} failed`)
 }
