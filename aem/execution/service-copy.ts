@@ -8,6 +8,7 @@ import { hasHostNetwork } from './confinement.ts'
 import { connectInside, ExecSession, type RunningUnit } from './exec/index.ts'
 import { requireNotCancelled, type Unit } from './unit.ts'
 import type { UnitDirectory } from './unit-directory.ts'
+import { prepareGuard } from './isolation/index.ts'
 
 const HOST = '127.0.0.1'
 const STANDBY_POLL_MS = 200
@@ -50,6 +51,7 @@ async function findFreePort(wanted = 0): Promise<number> {
 /** Runs a copy's health check once. Returns why it failed, if it did. */
 export async function checkCopy(unit: Unit, enter: () => RunningUnit): Promise<string | undefined> {
   const { port = 0, health } = unit.order.service!
+  await prepareGuard(unit.confinement?.guard?.relay)
   const signal = AbortSignal.timeout(health.timeoutMs)
   const checking =
     health.command === undefined ? checkPort(unit, port, health.path, signal) : runCheck(enter, health.command, signal)

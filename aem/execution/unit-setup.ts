@@ -43,6 +43,7 @@ import {
   prepareOverlay,
   type IsolatedView,
   type UnitUser,
+  prepareGuard,
 } from './isolation/index.ts'
 import type { HostCapabilities } from './host-capabilities.ts'
 import { startShellShim, watchWrapper, type StartedShim, type ShimOptions } from './shim/index.ts'
@@ -194,6 +195,7 @@ export class UnitSetup {
       isNested: !unit.confinement,
     })
     unit.directory = directory
+    await prepareGuard(unit.confinement?.guard?.relay)
     if (secrets)
       unit.secrets = await waitForHolders(unit, signal, () =>
         fetchSecrets(unit, { input: secrets, directory }, this.#dependencies),

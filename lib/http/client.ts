@@ -1,9 +1,11 @@
 import { lookup } from 'node:dns/promises'
+import { isIPv4 } from 'node:net'
 import { unescape } from 'node:querystring'
 import type { Readable } from 'node:stream'
 import type { buildConnector, Dispatcher } from 'undici'
 import type { RoostError } from '../../overlay/index.ts'
 import { isLocalEndpoint, type Endpoint } from './local-address.ts'
+import { learnNat64Prefixes } from './nat64.ts'
 import { DownloadError, type HttpResponse } from './response.ts'
 
 export interface HttpClientOptions {
@@ -110,6 +112,7 @@ export class HttpClient {
    */
   async #agentFor({ hostname, port, protocol }: URL): Promise<Dispatcher> {
     const { direct, proxied } = await (this.#agents ??= this.#createAgents())
+    if (!this.#allowsLocal && !isIPv4(hostname)) await learnNat64Prefixes()
     if (proxied === undefined && this.#allowsLocal !== false) return direct
     const name = hostname.replace(/^\[(.*)\]$/, '$1')
     const remotePort = Number(port || (protocol === 'https:' ? 443 : 80))

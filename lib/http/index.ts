@@ -17,6 +17,7 @@ export {
   localScopeOf,
   privateRanges,
 } from './local-address.ts'
+export { learnNat64Prefixes } from './nat64.ts'
 export { bodyOf, boundedJson, boundedLines, boundedText } from './bounded-body.ts'
 export {
   closeNow,

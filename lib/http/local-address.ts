@@ -2,6 +2,7 @@ import { BlockList, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { covers, parseAddressRange } from './address-range.ts'
 import { hasOwnRoute, isHostOnly } from './host-only.ts'
+import { translatedRanges } from './nat64.ts'
 
 /** The far end of a connection. `localAddress` is known only once it is established. */
 export interface Endpoint {
@@ -53,17 +54,18 @@ const PRIVATE_IPV4 = [
   '224.0.0.0/3',
 ]
 /** The same for IPv6, with the transition ranges that can lead to a private IPv4 address. */
-const PRIVATE_IPV6 = [
-  ...['::/96', '::ffff:0:0:0/96', '64:ff9b:1::/48', '2001::/32', '2002::/16', 'fc00::/6'],
-  ...PRIVATE_IPV4.map((range) => range.replace(/(.*)\/(.*)/, (_, ip, bits) => `64:ff9b::${ip}/${96 + Number(bits)}`)),
-]
+const PRIVATE_IPV6 = ['::/96', '::ffff:0:0:0/96', '64:ff9b:1::/48', '2001::/32', '2002::/16', 'fc00::/6']
 
-/** Lists the ranges that are private anywhere, and the subnets of this machine's interfaces. */
+/**
+ * Lists the ranges that are private anywhere, the subnets of this machine's interfaces, and the NAT64 addresses of both.
+ * Await `learnNat64Prefixes` before relying on it.
+ */
 export function privateRanges(): string[] {
   const own = Object.values(networkInterfaces()).flatMap((addresses = []) =>
     addresses.flatMap(({ cidr }) => cidr ?? []),
   )
-  return [...PRIVATE_IPV4, ...PRIVATE_IPV6, ...own]
+  const direct = [...PRIVATE_IPV4, ...PRIVATE_IPV6, ...own]
+  return [...direct, ...translatedRanges(direct)]
 }
 
 /** Checks whether an endpoint is local, has a private address, or is on this machine's LAN or VPN. */

@@ -1,5 +1,6 @@
 import { setTimeout } from 'node:timers/promises'
 import { asRoostError } from '../../../overlay/index.ts'
+import { prepareGuard } from '../isolation/index.ts'
 import type { RunningUnit } from './command.ts'
 
 const WAIT_MS_MAX = 30_000
@@ -10,6 +11,7 @@ export async function onceIsolated<Result>(
   find: () => RunningUnit,
   enter: (unit: RunningUnit) => Result,
 ): Promise<Result> {
+  await prepareGuard(find().confinement?.guard?.relay)
   for (const deadlineMs = performance.now() + WAIT_MS_MAX; ; await setTimeout(POLL_MS)) {
     const unit = find()
     try {

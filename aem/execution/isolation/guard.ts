@@ -4,6 +4,7 @@ import { networkInterfaces } from 'node:os'
 import {
   bytesOfAddress,
   FAR_ADDRESSES,
+  learnNat64Prefixes,
   parseAddressRange,
   privateRanges,
   UPLINK_RULES,
@@ -65,6 +66,11 @@ const DNS_PORT = 53
 export function guardProblem(): string | undefined {
   if (systemCall('seccomp') === undefined) return `isolation is not supported on ${process.platform} ${process.arch}`
   return findProgram('perl') === undefined ? 'Perl is not installed' : undefined
+}
+
+/** Finds out which addresses `guardPrefix` must close for this relay. */
+export async function prepareGuard(relay: Relay | undefined): Promise<void> {
+  if (relay?.scope === 'internet') await learnNat64Prefixes()
 }
 
 /** Returns the command prefix for a unit or for an exec session in it. */

@@ -15,7 +15,7 @@ export {
   type HostMount,
 } from './isolator.ts'
 export { CONTAINER_ROOT } from './enter-command.ts'
-export { guardPrefix, guardProblem, type Relay } from './guard.ts'
+export { guardPrefix, guardProblem, prepareGuard, type Relay } from './guard.ts'
 export { ownsPort, servePortRegistry } from './port-registry.ts'
 export { prepareOverlay } from './overlay.ts'
 export { pidPlaceOf } from './process-ids.ts'

@@ -1,5 +1,5 @@
 import { lookup } from 'node:dns/promises'
-import { closedEndpoints, describeClosed } from '../../../../lib/http/index.ts'
+import { closedEndpoints, describeClosed, learnNat64Prefixes } from '../../../../lib/http/index.ts'
 import type { ServerAccess } from '../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
 
@@ -10,9 +10,10 @@ export async function permittedHostOf(
   { isOutsideOnly, allowedPrivate }: ServerAccess,
 ): Promise<string> {
   if (!isOutsideOnly) return host
-  const { address } = await lookup(host).catch((cause: unknown) => {
+  const { address, family } = await lookup(host).catch((cause: unknown) => {
     throw new RoostError('HOST_UNREACHABLE', `cannot resolve ${host}`, { cause })
   })
+  if (allowedPrivate && family === 6) await learnNat64Prefixes()
   const endpoint = { remoteAddress: address, remotePort }
   if (!closedEndpoints(allowedPrivate)(endpoint)) return address
   throw new RoostError('DENIED', `${host} ${describeClosed(endpoint)}`)
