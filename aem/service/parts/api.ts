@@ -1,4 +1,5 @@
 import type { Caller, MemberJobs, PluginCheck, RunningPlugin, Workload } from '../../../overlay/contract/index.ts'
+import { checkMailCommand } from '../../notices/index.ts'
 import { EXTENSIONS_COUNT_MAX, requireWithinQueue } from '../../protocol/index.ts'
 import {
   EventApi,
@@ -34,6 +35,7 @@ export function createApi(parts: Parts): Omit<RunningPlugin, 'stop'> {
       ...launcher.checks(),
       ...(gpus?.checks() ?? []),
       ...isolation.checks(),
+      ...checkMailCommand(parts.settings.mailCommand),
       ...logChecksOf(parts),
       ...(sharing.ledger ? [sharing.ledger.check()] : []),
     ],
