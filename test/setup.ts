@@ -11,6 +11,8 @@ if (delayMs)
 
 // Daemons that inherit this environment guess nothing from the host's hardware or uptime.
 process.env['ROOST_SIGNS_DIR'] = '/dev/null'
+// Nor do they ask the host's name servers.
+process.env['ROOST_NAT64'] = 'off'
 
 // Other Unix users must be able to read the files that tests create for them.
 process.umask(0o022)

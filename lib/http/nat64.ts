@@ -24,10 +24,11 @@ let learned: readonly Buffer[] = []
 let last: { readonly network: string; readonly atMs: number; readonly done: Promise<void> } | undefined
 
 /**
- * Asks for the prefixes, unless this machine has no IPv6 address with which to use one. Waits only for the first answer
- * on each network. Never rejects.
+ * Asks for the prefixes, unless this machine has no IPv6 address with which to use one, or `ROOST_NAT64` is `off`. Waits only
+ * for the first answer on each network. Never rejects.
  */
 export async function learnNat64Prefixes(): Promise<void> {
+  if (process.env['ROOST_NAT64'] === 'off') return
   const network = Object.values(networkInterfaces())
     .flatMap((addresses = []) => addresses)
     .flatMap(({ family, internal, scopeid, cidr }) => (family === 'IPv6' && !internal && !scopeid ? cidr : []))

@@ -230,7 +230,7 @@ async function waitUntilFound(daemon: DevDaemon, count: number, tools: DevTools)
 /** Builds a dev daemon's environment, without the `ROOST_` settings meant for the user's own daemon. */
 function daemonEnvironment(env: Environment): NodeJS.ProcessEnv {
   const kept = Object.entries(env).filter(
-    ([name]) => !name.startsWith('ROOST_') || ['ROOST_BUILT', 'ROOST_DEDICATED'].includes(name),
+    ([name]) => !name.startsWith('ROOST_') || ['ROOST_BUILT', 'ROOST_DEDICATED', 'ROOST_NAT64'].includes(name),
   )
   // These daemons all sleep together, so they need no logind, and the hardware says nothing about any one of them.
   return {

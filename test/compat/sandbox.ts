@@ -41,6 +41,7 @@ export class Sandbox implements AsyncDisposable {
     DBUS_SYSTEM_BUS_ADDRESS: '',
     ROOST_SHARED_DIR: `${TOP}/run/tmp`,
     ROOST_SIGNS_DIR: '/dev/null',
+    ROOST_NAT64: 'off',
     ROOST_DEDICATED: 'true',
   }
   #holder: ChildProcess | undefined

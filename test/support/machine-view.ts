@@ -24,6 +24,7 @@ const ENV = {
   DEBIAN_FRONTEND: 'noninteractive',
   ROOST_SOFTWARE: 'sh',
   ROOST_SIGNS_DIR: '/dev/null',
+  ROOST_NAT64: 'off',
 }
 const run = promisify(execFile)
 

@@ -50,6 +50,7 @@ export class Machine {
       DBUS_SYSTEM_BUS_ADDRESS: '',
       // Nothing is guessed from this host's hardware or uptime.
       ROOST_SIGNS_DIR: '/dev/null',
+      ROOST_NAT64: 'off',
       ROOST_API_PORT: '0',
       // Tests keep all cores busy, which would starve jobs of low priority.
       ROOST_DEDICATED: 'true',

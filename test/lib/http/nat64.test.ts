@@ -20,6 +20,7 @@ function joinNetwork(answers: string[] | undefined, { hasIpv6 = true } = {}): Mo
   const ipv6 = { family: 'IPv6', address: `fd00::${++networksCount}`, cidr: `fd00::${networksCount}/64` }
   vi.spyOn(os, 'networkInterfaces').mockReturnValue({ eth0: hasIpv6 ? [ipv4, ipv6] : [ipv4] } as never)
   syncBuiltinESMExports()
+  vi.stubEnv('ROOST_NAT64', undefined)
   const resolve = vi.spyOn(Resolver.prototype, 'resolve6').mockClear()
   return answers ? resolve.mockResolvedValue(answers) : resolve.mockRejectedValue(new Error('ETIMEOUT'))
 }
@@ -27,6 +28,7 @@ const isClosed = (address: string): boolean =>
   privateRanges().some((range) => covers(parseAddressRange(range)!, address, undefined))
 
 afterEach(() => {
+  vi.unstubAllEnvs()
   vi.restoreAllMocks()
   syncBuiltinESMExports()
 })
@@ -56,8 +58,9 @@ test('closes the LAN too, whatever the reserved byte is, and still does while th
   }
 })
 
-test('asks nothing on a machine without IPv6', async () => {
-  const resolve = joinNetwork([], { hasIpv6: false })
+test.each([false, true])('asks nothing on a machine without IPv6, or if told not to (%s)', async (isOff) => {
+  const resolve = joinNetwork([], { hasIpv6: isOff })
+  if (isOff) vi.stubEnv('ROOST_NAT64', 'off')
   await learnNat64Prefixes()
   expect(resolve).not.toHaveBeenCalled()
 })

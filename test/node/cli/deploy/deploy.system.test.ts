@@ -53,7 +53,7 @@ test.skipIf(!hasSshd || whyNoNamespaces())(
       passwd: `${readFileSync('/etc/passwd', 'utf8')}lab:*:${UID}:${UID}::${dir}/home:/bin/bash\n`,
       // Also records the command lines that arrive.
       'home/.bashrc':
-        'echo Welcome; echo "$BASH_EXECUTION_STRING" >>~/commands; export ROOST_SOFTWARE=sh ROOST_DEDICATED=true ROOST_SIGNS_DIR=/dev/null\n',
+        'echo Welcome; echo "$BASH_EXECUTION_STRING" >>~/commands; export ROOST_SOFTWARE=sh ROOST_DEDICATED=true ROOST_NAT64=off ROOST_SIGNS_DIR=/dev/null\n',
       sshd_config: `HostKey ${dir}/host\nAuthorizedKeysFile ${dir}/user.pub\nStrictModes no\nUsePAM no\n`,
       ssh_config: `Host gate\nHostName ${addressOf(gate)}\nHost inner\nHostName ${addressOf(inner)}\nProxyJump gate
       Host off\nHostName 127.0.0.1
