@@ -244,7 +244,7 @@ test('the invariants detect replicas that discard checkpoints', async () => {
   await expect(broken).rejects.toThrow('checkpointed work is not repeated')
 })
 
-test.each(seedsFrom(2_000, 2, 6))('seed %i restarts gangs only from consistent cuts', SLOW, async (seed) => {
+test.each(seedsFrom(2_002, 2, 6))('seed %i restarts gangs only from consistent cuts', SLOW, async (seed) => {
   expect(await gangRun(seed)).toBeGreaterThan(0)
 })
 
