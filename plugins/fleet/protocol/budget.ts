@@ -16,7 +16,7 @@ export interface SurveyPorts {
   probe(node: PeerId): Promise<Probe | 'disabled'>
   /** Returns whether the failure detector has declared a machine dead. */
   isDown(node: PeerId): boolean
-  /** Returns whether a machine is down and expected to be, like a sleeping laptop. */
+  /** Returns whether a machine is down and not expected back soon, like a sleeping laptop. */
   isAway(node: PeerId): boolean
   nameOf(node: PeerId): string
 }

@@ -1,3 +1,4 @@
+export { isSwitchedOff } from './absence.ts'
 export { Budget, NO_MAJORITY, probeOf, SILENT, type SurveyPorts } from './budget.ts'
 export { FleetClient } from './client.ts'
 export { FleetHost, type HostPorts } from './fleet-host.ts'

@@ -3,7 +3,16 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { NameRecords, registryVoters, rosterMachines } from '../../../../lib/common/groups/index.ts'
 import { asRoostError, isAway, nameRecordShape, Registry, RoostError } from '../../../../overlay/index.ts'
 import type { NameRecord, PeerId, RegistryRequest, Shape } from '../../../../overlay/index.ts'
-import { ASK, FLEET_GROUP, FLEET_KIND, FleetClient, FleetHost, probeShape, stepReply } from '../../protocol/index.ts'
+import {
+  ASK,
+  FLEET_GROUP,
+  FLEET_KIND,
+  FleetClient,
+  FleetHost,
+  isSwitchedOff,
+  probeShape,
+  stepReply,
+} from '../../protocol/index.ts'
 import type { RequireAdmin, SurveyPorts } from '../../protocol/index.ts'
 import { requireAdmin } from '../../signing/index.ts'
 import type { Fleet } from '../part.ts'
@@ -42,6 +51,8 @@ export class FleetGroup {
     this.replicas = new FleetHost(
       {
         ...survey,
+        // An admin has asked for a rollout, so it risks more than a repair, which starts by itself.
+        isAway: (node) => isSwitchedOff(nodes.get(node), runtime),
         runtime,
         groups,
         nodes,
