@@ -14,7 +14,8 @@ export function Controls({ rollout }: { rollout: RolloutDetails }): JSX.Element 
       toast(`The change has begun on ${plural(length, 'machine')}, and will finish there.`, 'info')
   }
   const cancel = async (): Promise<void> => {
-    const message = 'No further machine is changed, and those that are done keep the change. You cannot resume it.'
+    const message =
+      'No further machine is changed, and those that are done keep the change. One that has failed stays drained. You cannot resume it.'
     if (await confirm({ title: `Cancel rollout ${id}?`, message, confirmLabel: 'Cancel rollout', danger: true }))
       await send('cancel')
   }

@@ -1,4 +1,5 @@
 import type { JSX } from 'preact'
+import { listText } from '../../../../overlay/index.ts'
 import type { RolloutDetails, RolloutView } from '../../../../plugins/fleet/service/rollout/index.ts'
 import { plural, useParam, useQuery } from '../../lib/index.ts'
 import { Badge, Card, Empty, Facts, Loaded, Message, Notice, Select, StackedBar, Table, Time } from '../../ui/index.ts'
@@ -62,6 +63,7 @@ function Progress({ rollout }: { rollout: RolloutDetails }): JSX.Element {
   const { state, nodes, counts, where, waitingFor } = rollout
   const { label, tone } = ROLLOUT_STATES[state]
   const failed = nodes.find((node) => node.state === 'failed')
+  const drained = nodes.filter(({ isDrained }) => isDrained).map(({ name }) => name)
   return (
     <>
       <div class="stack rollouts-summary">
@@ -79,6 +81,12 @@ function Progress({ rollout }: { rollout: RolloutDetails }): JSX.Element {
           <Notice tone="danger" title={`${failed.name} failed, so the rollout has stopped`}>
             <div>{failed.detail}</div>
             <div>Fix the cause and resume, which tries that machine again, or cancel the rollout.</div>
+          </Notice>
+        )}
+        {drained.length > 0 && (
+          <Notice tone="warning" title={`${listText(drained)} ${drained.length === 1 ? 'is' : 'are'} still drained`}>
+            A machine whose change has failed takes no jobs. Once it works, return it to service with{' '}
+            <code>roost fleet undrain</code>.
           </Notice>
         )}
         {state === 'running' && waitingFor && (

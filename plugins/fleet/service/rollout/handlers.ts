@@ -1,6 +1,14 @@
-import type { Trust, Workload } from '../../../../overlay/contract/index.ts'
+import type { NodeInfo, Trust, Workload } from '../../../../overlay/contract/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
-import { countStates, FLEET_GROUP, orderOf, probeOf, type Participant, type Row } from '../../protocol/index.ts'
+import {
+  countStates,
+  FLEET_GROUP,
+  orderOf,
+  probeOf,
+  SIGNED_ACTIONS,
+  type Participant,
+  type Row,
+} from '../../protocol/index.ts'
 import type { Fleet, Handlers } from '../part.ts'
 import type { FleetGroup } from './group.ts'
 import type { OPERATIONS, RolloutDetails, RolloutView } from './operations.ts'
@@ -20,7 +28,11 @@ export function rolloutHandlers(
       throw new RoostError('ROLLOUT_NOT_FOUND', 'there has been no rollout', {
         hint: 'see `roost fleet rollout --help`',
       })
-    const nodes = await client.rows('targets', orderOf(row.signed).id)
+    const order = orderOf(row.signed)
+    const known = new Map(host.grid.known().map((node) => [node.id, node]))
+    const nodes = (await client.rows('targets', order.id)).map((target) =>
+      isLeftDrained(order.id, target, known.get(target.id)) ? { ...target, isDrained: true as const } : target,
+    )
     nodes.sort((one, other) => NAMES.compare(one.name, other.name))
     // The rollout may have advanced between the two reads.
     return { ...viewOf({ ...row, counts: countStates(nodes) }, host.trust), nodes }
@@ -33,12 +45,14 @@ export function rolloutHandlers(
     },
     async start({ signed }) {
       const { id, where } = orderOf(signed)
+      host.audit?.describe(SIGNED_ACTIONS.start, { object: `rollout ${id}` })
       const targets = (await (await fleet.part('agent')).findTargets(where)).filter(({ isEnrolled }) => isEnrolled)
       if (targets.length === 0) throw new RoostError('NOT_ENROLLED', `no enrolled machine matches ${where}`)
       await client.start(signed, targets)
       return details(id)
     },
     async control({ signed, input }) {
+      host.audit?.describe(SIGNED_ACTIONS.control, { object: `rollout ${input.id}`, detail: input.verb })
       await details(input.id)
       await client.execute({ type: 'control', signed })
       return details(input.id)
@@ -61,6 +75,11 @@ export function rolloutHandlers(
     },
     step: async ({ input, caller: { peer = host.self } }) => (await participant()).answer(peer, input),
   }
+}
+
+/** Returns whether a machine advertises a drain that a rollout has left behind. */
+function isLeftDrained(id: number, { state }: Row<'targets'>, node: Pick<NodeInfo, 'attributes'> | undefined): boolean {
+  return (state === 'failed' || state === 'skipped') && node?.attributes['Maintenance'] === `fleet: rollout ${id}`
 }
 
 function viewOf({ signed, ...row }: Row<'rollouts'>, trust: Trust): RolloutView {

@@ -29,6 +29,8 @@ const node = () =>
     name: z.string(),
     state: z.enum(['pending', 'retrying', 'draining', 'updating', 'done', 'failed', 'declined', 'skipped', 'missed']),
     detail: z.string().optional(),
+    /** Set while a machine whose turn has ended is still drained by this rollout. */
+    isDrained: z.literal(true).optional(),
   })
 const details = () => view().extend({ nodes: z.array(node()) })
 

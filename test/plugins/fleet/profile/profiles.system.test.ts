@@ -147,6 +147,15 @@ describe('profiles', { timeout: 240_000 }, () => {
     await ui.checkAccessibility()
     await page.getByRole('button', { name: 'Cancel', exact: true }).click()
     await press('Cancel rollout', 'cancelled', page.getByRole('dialog'))
+    const notice = page.getByText(/^(desk|rig) is still drained$/)
+    await notice.waitFor()
+    await desk.json('fleet', 'undrain', '--where', 'true')
+    await notice.waitFor({ state: 'detached' })
+    const [{ id }] = (await desk.ask('/fleet/rollouts')).rollouts
+    const { records } = await desk.json('vo', 'audit', '--action', 'fleet.rollout.control')
+    expect(records.map(({ detail, object }: Record<string, string>) => `${detail} ${object}`).toSorted()).toEqual(
+      ['cancel', 'pause', 'resume'].map((verb) => `${verb} rollout ${id}`),
+    )
     await page.getByRole('combobox', { name: 'Rollout' }).selectOption('1')
     await row('Rollout progress', /rig.*Done/)
 
