@@ -113,6 +113,7 @@ export class Reporter {
       values: readableValues(alert.values, on),
       sinceMs: alert.atMs,
       silencedUntilMs: untilMs > host.runtime.wallMs ? untilMs : undefined,
+      ...(alerting.ledger.settings.silencedUntilMs(rule, undefined) > host.runtime.wallMs && { isRuleSilenced: true }),
       canSilence: this.#viewer !== undefined && denialOf(silence, this.#viewer, authority) === undefined,
     }
   }

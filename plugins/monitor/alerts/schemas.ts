@@ -54,6 +54,8 @@ export const reportSchema = z.object({
       values: z.record(text, text),
       sinceMs: number,
       silencedUntilMs: number.optional(),
+      /** Set if a silence for the whole rule covers it. */
+      isRuleSilenced: flag.optional(),
       canSilence: flag,
     }),
   ),

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { api } from '../../lib/index.ts'
-import { Button, FormDialog, Select, TextField, toast } from '../../ui/index.ts'
+import { Button, confirm, FormDialog, Select, TextField, toast } from '../../ui/index.ts'
 import { PERIODS } from '../machines/periods.ts'
 import type { Alert } from '../overview/findings.ts'
 
@@ -11,11 +11,17 @@ interface Scope {
   readonly subjectId: string | undefined
 }
 
-export function Silence({ alert: { ruleId, subjectId, summary, silencedUntilMs } }: { alert: Alert }): JSX.Element {
+export function Silence({ alert }: { alert: Alert }): JSX.Element {
+  const { ruleId, subjectId, summary, silencedUntilMs } = alert
   const [isOpen, setOpen] = useState(false)
   const [period, setPeriod] = useState<string>(PERIODS[0].value)
   const [reason, setReason] = useState('')
-  if (silencedUntilMs) return <Unsilence ruleId={ruleId} subjectId={subjectId} />
+  if (silencedUntilMs)
+    return (
+      <Button small icon="bell" onClick={() => unsilence(alert)}>
+        Unsilence
+      </Button>
+    )
   return (
     <>
       <Button small icon="bell" onClick={() => setOpen(true)}>
@@ -43,6 +49,16 @@ export function Unsilence(scope: Scope): JSX.Element {
       Unsilence
     </Button>
   )
+}
+
+/** Ends every silence that covers an alert. */
+async function unsilence({ rule, ruleId, subjectId, isRuleSilenced }: Alert): Promise<void> {
+  if (isRuleSilenced) {
+    const message = 'The whole rule is silenced, so its other alerts are unsilenced too.'
+    if (!(await confirm({ title: `Unsilence ${rule}?`, message, confirmLabel: 'Unsilence rule' }))) return
+    await silence({ ruleId, subjectId: undefined }, 0)
+  }
+  await silence({ ruleId, subjectId }, 0)
 }
 
 async function silence({ ruleId, subjectId }: Scope, forMs: number, reason?: string): Promise<void> {

@@ -77,8 +77,8 @@ export class Settings {
     return (rule ? this.recipientsOf(rule) : this.defaultsOf()).find(({ id }) => id === recipient)
   }
 
-  /** Returns the end of the longest silence that covers a subject, or 0. */
-  silencedUntilMs(rule: Rule, subjectId: string): number {
+  /** Returns the end of the longest silence that covers a subject, or without one the whole rule, or 0. */
+  silencedUntilMs(rule: Rule, subjectId: string | undefined): number {
     const covering = this.silences.filter((one) => one.ruleId === rule.id && (one.subjectId ?? subjectId) === subjectId)
     return Math.max(0, ...covering.map(({ untilMs }) => untilMs))
   }
