@@ -52,7 +52,15 @@ export class UsageAccounts {
     const { records, unreached } = await this.#ask(query, call, 'expanded')
     const totals = new Totals(by)
     for await (const record of records) totals.add(record)
-    return { totals: totals.list(), ...this.#dependencies.controllers.nodeCoverage(unreached) }
+    return { totals: totals.list(), ...this.#coverageOf(unreached) }
+  }
+
+  /** Leaves out the machines that are no longer in the grid, whose answer nobody awaits. */
+  #coverageOf(failed: Unreached): Coverage {
+    const { controllers, host } = this.#dependencies
+    const coverage = controllers.nodeCoverage(failed)
+    const unreached = coverage.unreached.filter(({ node }) => !host.trust.isNodeRemoved?.(node))
+    return unreached.some(({ code }) => code !== undefined) ? { ...coverage, unreached } : { unreached }
   }
 
   /** Streams individual records in the given format. For a request from a peer, returns only local records. */
@@ -71,8 +79,7 @@ export class UsageAccounts {
       (source) => requireComplete(source, unreached),
       (source) => writtenAs(source, RECORD_FORMATS[format], namesIn(this.#dependencies.host)),
     )
-    const coverage =
-      call.caller.via === 'peer' ? { unreached: [] } : this.#dependencies.controllers.nodeCoverage(unreached)
+    const coverage = call.caller.via === 'peer' ? { unreached: [] } : this.#coverageOf(unreached)
     return { type: RECORD_FORMATS[format].type, ...coverage, body: ReadableStream.from(written) }
   }
 

@@ -406,6 +406,8 @@ describe.skipIf(NO_OWNERS || !hasChromium)('the Files and People pages', () => {
     await submit('Revoke')
     await row('bob-pc', 'Revoked').waitFor()
     await bob.kill(bob.daemon!)
+    const { unreached } = await alice.ask('/aem/usage')
+    expect(unreached).not.toContainEqual(expect.objectContaining({ node: bob.id }))
   })
 
   test('names the volumes that a lost machine leaves unreachable or short of copies', async () => {
