@@ -55,6 +55,8 @@ export interface Submittable extends JobWithInputs {
   readonly submitterEnv?: NodeJS.ProcessEnv
   /** A SHA-256 that decides whether two submissions with one key are the same job. Default: see `fingerprintOf`. */
   readonly fingerprint?: string | undefined
+  /** Set if `key` has never been sent before, so that the job need not wait for a log without a quorum. */
+  readonly isNewKey?: boolean | undefined
   /** Volumes that the job may use. Default: those that its description names. */
   readonly volumes?: readonly string[] | undefined
   /** Forbids taking anything from this process's files or environment, for a job that a browser sent. */
@@ -134,7 +136,8 @@ async function sendJob(context: SubmitContext, given: Submittable): Promise<Subm
   const job = await withFolder(context, given)
   const { statement, jobKey, files } = await signJob(context, job)
   const content = contentOf(encodeStatement({ ...statement, ...(jobKey && { jobKey }) }), files)
-  const submitted = await requestJson<Submitted>(context, '/jobs', { method: 'POST', ...content })
+  const path = job.isNewKey ? '/jobs?isNewKey=true' : '/jobs'
+  const submitted = await requestJson<Submitted>(context, path, { method: 'POST', ...content })
   return { ...submitted, ...(job.leftOut && { leftOut: job.leftOut }) }
 }
 

@@ -69,7 +69,8 @@ export class ClientJobs implements Service<JobRequest, JobReply> {
     const { body } = VerifiedSubmission.verify(form.statement, check)
     const { description, controller } = readSubmission(openSent(body, form.keys, this.#cipher))
     requireIndependent(description)
-    const response = await this.#send(controller, '/jobs', { body: formOf(form, form.keys), signal: request.signal })
+    const path = `/jobs${new URL(request.url).search}`
+    const response = await this.#send(controller, path, { body: formOf(form, form.keys), signal: request.signal })
     const submitted = submittedSchema.parse(await boundedJson(response, JOB_BYTES_MAX))
     this.#host.audit?.describe(SUBMIT_ACTION, { object: submitted.id })
     if (description.stage.here)

@@ -15,6 +15,11 @@ const MAP_URI = [
   collect,
 ] as const
 
+const KEY = [
+  '--key <key>',
+  'idempotency key; submitting the same job with the same key returns the original id',
+] as const
+
 const GRIDS = [
   '--grids <names>',
   'use the grid that can start the job soonest, of `all` or a comma-separated list of contexts',
@@ -38,7 +43,7 @@ function registerSubmit(program: Command, context: CommandContext): void {
     )
     .argument('[file]', 'YAML, JSON, JSDL, JDL, an HTCondor submit file or a batch script; `-` reads standard input')
     .argument('[args...]', "arguments for the job's script or program; roost reads none of those after `--`")
-    .option('--key <key>', 'idempotency key; submitting the same job with the same key returns the original id')
+    .option(...KEY)
     .option(...MAP_URI)
     .option(
       '--login <[user@]host=variable>',
@@ -95,6 +100,7 @@ export function registerRun(program: Command, context: CommandContext): void {
     )
     .argument('[command...]', 'a program and its arguments; a single argument is run by the shell')
     .option('-d, --detach', "print the job's id instead of waiting for it")
+    .option(...KEY)
     .option('--after <job>', 'start once this job has succeeded (repeatable)', collect)
     .option('--commands <file>', 'run each line of this file as a shell command, in parallel; `-` reads standard input')
     .option('-i, --interactive', 'forward standard input to the command')

@@ -15,6 +15,7 @@ import { withImpliedFolder } from './implied-folder.ts'
 export interface RunOptions extends JobOptions {
   readonly label?: true
   readonly detach?: true
+  readonly key?: string
   readonly after?: readonly string[]
   /** A file of commands, which replaces the command. */
   readonly commands?: string
@@ -39,16 +40,21 @@ export async function run(home: CommandContext, words: readonly string[], option
     throw new RoostError('USAGE', '--detach cannot be combined with -i, -t, --port, --open or --label', {
       hint: 'leave those out, and reach the job later with `roost exec` or `roost logs`',
     })
+  if (options.key !== undefined && (options.interactive || options.tty || options.port || options.open))
+    throw new RoostError('USAGE', '--key cannot be combined with -i, -t, --port or --open', {
+      hint: 'leave it out, because a repeat could not take over the connections of the first command',
+    })
   const mapped = await mapForSite(home, { run: words.length === 1 ? words.join('') : words })
-  const { after, ...own } = options
-  const plan = await withDependencies(home, await planCommand([mapped.run].flat(), own), after)
+  const { after, key, ...own } = options
+  const planned = await withDependencies(home, await planCommand([mapped.run].flat(), own), after)
+  const plan = key === undefined ? planned : { ...planned, key }
   const { grids } = options
   const context =
     grids === undefined
       ? home
       : await (
           await import('./grid-choice.ts')
-        ).chooseGrid(home, { grids }, async (grid) => [await estimateJob(grid, plan.raw)])
+        ).chooseGrid(home, { grids, key }, async (grid) => [await estimateJob(grid, plan.raw)])
   const note = inputNote(words, options)
   if (note !== undefined) context.output.progress(note, 'warning')
   if (!options.open && !options.port && JUPYTER.test(words.join(' ')))

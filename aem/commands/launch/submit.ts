@@ -61,7 +61,7 @@ export async function submit(
     const plan = { ...planned.get(text)!, raw: raw as JobFields }
     if (key === undefined) return plan
     const fingerprint = fingerprintOf(text, plan)
-    return { ...plan, key: jobs.length === 1 ? key : `${key}/${jobs.indexOf(text) + 1}`, fingerprint }
+    return { ...plan, key: keyInFile(key, jobs, text), fingerprint }
   }
   if (dryRun) {
     for (const { raw } of jobs) warnAboutLogins(context, raw, options)
@@ -94,6 +94,11 @@ export async function submit(
   const [first] = jobs
   context.output.document(jobs.length === 1 ? accepted.get(first!)! : { jobs: submitted })
   if (status !== 0) context.exit(status)
+}
+
+/** Returns the key of one of a file's jobs. */
+export function keyInFile(key: string, jobs: readonly JobText[], job: JobText): string {
+  return jobs.length === 1 ? key : `${key}/${jobs.indexOf(job) + 1}`
 }
 
 /** Reads a job file for the grid that will get its jobs. */
@@ -141,19 +146,19 @@ export async function estimateAll(context: CommandContext, ordered: readonly Ord
   return prospects
 }
 
-interface Submitting extends Pick<SubmitOptions, 'key' | 'dependency'> {
+interface Submitting extends Pick<SubmitOptions, 'key' | 'dependency'>, Pick<Plan, 'isNewKey'> {
   /** Completes a job's fields. It is called for all jobs before the first is submitted. */
   readonly rawOf: (text: JobText) => Plain
   readonly submissionOf: (text: JobText, raw: Plain) => Plan
 }
 
-/** Submits the jobs of one file. If that fails, cancels those that were accepted, unless they have a key. */
+/** Submits the jobs of one file. If that fails, cancels those that were accepted, unless a retry may reuse them. */
 export async function submitInOrder(
   context: CommandContext,
   ordered: readonly OrderedJob[],
   options: Submitting,
 ): Promise<Map<JobText, Submitted>> {
-  const { key, rawOf, submissionOf } = options
+  const { key, isNewKey, rawOf, submissionOf } = options
   const known = await findOthers(context, ordered, options)
   const raws = new Map<JobText, Plain>()
   for (const { text } of ordered) raws.set(text, await withReservation(context, rawOf(text)))
@@ -173,8 +178,8 @@ export async function submitInOrder(
     } catch (thrown) {
       const ids = [...accepted.values()].map(({ id }) => id)
       // With a key, these may be existing jobs that have run for a long time. A retry with that key would also return
-      // the cancelled jobs instead of creating new ones.
-      if (key === undefined) await cancelSubmitted(context, ids)
+      // the cancelled jobs instead of creating new ones. A new key is not used again after a refusal.
+      if (key === undefined || (isNewKey && asRoostError(thrown).certain)) await cancelSubmitted(context, ids)
       else
         for (const id of ids)
           context.output.progress(

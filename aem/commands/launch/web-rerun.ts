@@ -4,6 +4,7 @@ import { z } from 'zod'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { readActionRequest } from '../../client/index.ts'
+import { PAGE_KEY_FIELDS } from './page-key.ts'
 import { fetchPastJob } from './past-job.ts'
 import { submitPlan } from './plan.ts'
 import { planRerun } from './rerun.ts'
@@ -15,6 +16,7 @@ const requestSchema = z.object({
   secrets: z.record(z.string(), z.string()).default({}),
   /** The `digest` of the description that the user has seen. Without it, nothing is submitted. */
   confirmed: z.string().optional(),
+  ...PAGE_KEY_FIELDS,
 })
 
 export interface RerunReply {
@@ -32,7 +34,7 @@ export interface RerunReply {
  * description, so the user sees it before it is signed.
  */
 export async function rerunFromPage(context: CommandContext, request: Request): Promise<RerunReply> {
-  const { id, failed, deps, secrets, confirmed } = await readActionRequest(request, requestSchema)
+  const { id, failed, deps, secrets, confirmed, key, isNewKey } = await readActionRequest(request, requestSchema)
   const past = await fetchPastJob(context, id)
   if (past.description.interactive)
     throw new RoostError('USAGE', 'an interactive job needs a terminal', { hint: `use \`roost rerun ${past.id}\`` })
@@ -49,6 +51,11 @@ export async function rerunFromPage(context: CommandContext, request: Request): 
       hint: 'check it and try again',
     })
   const given = past.description.secrets && { ...exported, ...secrets }
-  const submitted = await submitPlan(context, { ...planned.plan, secrets: given, isSelfContained: true })
+  const submitted = await submitPlan(context, {
+    ...planned.plan,
+    secrets: given,
+    isSelfContained: true,
+    ...(key !== undefined && { key, isNewKey, fingerprint: digest }),
+  })
   return { text, digest, secrets: needed, id: submitted.id }
 }

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { z } from 'zod'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { asRoostError } from '../../../overlay/index.ts'
@@ -14,8 +15,9 @@ import { withInvocation } from '../invocation.ts'
 import { decodeJobFile } from '../job-file.ts'
 import { Attachments, PAGE_DIRECTORY } from './attachments.ts'
 import { matchesOf } from './dry-run.ts'
+import { PAGE_KEY_FIELDS } from './page-key.ts'
 import type { Plan } from './plan.ts'
-import { submitInOrder } from './submit.ts'
+import { keyInFile, submitInOrder } from './submit.ts'
 
 /** The list of files is part of the signed job, which has a size limit. */
 const ATTACHMENTS_COUNT_MAX = 100
@@ -37,6 +39,7 @@ const requestSchema = z.object({
   /** The name for `%u` in a script's file names. */
   user: z.string().max(256).default('user'),
   dryRun: z.boolean().default(false),
+  ...PAGE_KEY_FIELDS,
 })
 
 export interface SubmitReply {
@@ -53,7 +56,7 @@ export interface SubmitReply {
  * gets only what the request contains: no local files, variables or saved logins.
  */
 export async function submitFromPage(context: CommandContext, request: Request): Promise<SubmitReply> {
-  const { file, attachments, secrets, user, dryRun } = await readActionRequest(request, requestSchema)
+  const { file, attachments, secrets, user, dryRun, key, isNewKey } = await readActionRequest(request, requestSchema)
   const nowMs = Date.now()
   const files = new Attachments(
     new Map(attachments.map(({ name, base64 }) => [name, Buffer.from(base64, 'base64')])),
@@ -73,9 +76,16 @@ export async function submitFromPage(context: CommandContext, request: Request):
     return { jobs: jobs.map(({ description: { name } }, at) => ({ name, headline: matches[at]?.headline })) }
   }
   if (jobs.some((job) => hasFolder(job, files))) await files.send(context)
+  // The folder's times, and relative dates in a script, differ between a submission and its retry.
+  const fingerprint = hash('sha256', JSON.stringify([file, attachments]))
   const accepted = await submitInOrder(detached(context), ordered, {
+    ...(key !== undefined && { key, isNewKey }),
     rawOf: (job) => plans.get(job)!.raw,
-    submissionOf: (job, raw) => ({ ...plans.get(job)!, raw: raw as JobFields }),
+    submissionOf: (job, raw) => ({
+      ...plans.get(job)!,
+      raw: raw as JobFields,
+      ...(key !== undefined && { key: keyInFile(key, jobs, job), isNewKey, fingerprint }),
+    }),
   })
   return { jobs: jobs.map((job) => ({ name: job.description.name, id: accepted.get(job)?.id })) }
 }

@@ -22,6 +22,13 @@ export const routes = {
     access: { callers: LOCAL_OR_PEER, signed: 'job.submit' },
     description:
       'Send a multipart form. Its field `statement` is a CBOR-encoded SignedStatement `job.submit` with the body `{ controller, description, inputs: [{ name, bytes, sha256 }] }`. Each input file goes in a field named by its SHA-256. Without input files, you can send the statement alone as `application/cbor`. A description with `reserve` creates a reservation.',
+    request: {
+      query: z.object({
+        isNewKey: z.stringbool().optional().openapi({
+          description: "Set if the job's key has never been sent before, so that it can be accepted without a quorum.",
+        }),
+      }),
+    },
     responses: json(submittedSchema, 'Stored on a majority of the job log replicas'),
   }),
   copy: route('POST /copies', {
@@ -100,7 +107,7 @@ export function submitAndInspectRoutes({ submissions, jobs, sealed, events, loca
   const { inputKeeper, inputReader, keptJobs } = keeping
   return createRouter()
     .openapi(routes.submit, async (context) =>
-      context.json(await submissions.submit(context.req.raw, requestOf(context)), 200),
+      context.json(await submissions.submit(context.req.raw, requestOf(context), context.req.valid('query')), 200),
     )
     .openapi(routes.copy, async (context) => {
       await inputKeeper.receive(context.req.raw)

@@ -5,6 +5,7 @@ interface Details {
   readonly line?: number | undefined
   readonly column?: number | undefined
   readonly data?: Readonly<Record<string, unknown>> | undefined
+  readonly certain?: boolean | undefined
 }
 
 /** A failed request, with the daemon's error code and hint. `status` is 0 if there was no HTTP error response. */
@@ -16,8 +17,10 @@ export class ApiError extends Error {
   readonly line: number | undefined
   readonly column: number | undefined
   readonly data: Details['data']
+  /** Whether the daemon has said that the request had no effect. */
+  readonly certain: boolean
 
-  constructor(message: string, { code, hint, status = 0, line, column, data }: Details = {}) {
+  constructor(message: string, { code, hint, status = 0, line, column, data, certain = false }: Details = {}) {
     super(message)
     this.code = code
     this.hint = hint
@@ -25,6 +28,7 @@ export class ApiError extends Error {
     this.line = line
     this.column = column
     this.data = data
+    this.certain = certain
   }
 
   get isOffline(): boolean {
@@ -46,7 +50,7 @@ export function asApiError(thrown: unknown, status: number = 0): ApiError {
     const value: unknown = Reflect.get(Object(thrown), name)
     return typeof value === 'string' ? value : undefined
   }
-  const { line, column, data } = Object(thrown) as Details
+  const { line, column, data, certain } = Object(thrown) as Details
   return new ApiError(field('message') ?? String(thrown), {
     code: field('code'),
     hint: field('hint'),
@@ -54,6 +58,7 @@ export function asApiError(thrown: unknown, status: number = 0): ApiError {
     line,
     column,
     data,
+    certain,
   })
 }
 

@@ -59,6 +59,14 @@ test('an idempotency key matches although secrets are salted', async () => {
   expect(await submit({ run: CHECK }, '--key', 'once')).toBe(await submit({ run: CHECK }, '--key', 'once'))
 })
 
+test('a repeated run with a key shows the first job again', async () => {
+  const run = (command: string) => origin.machine.run('run', '--key', 'twice', command)
+  const first = await run('echo $ROOST_JOB; exit 3')
+  expect(first).toMatchObject({ status: 3, stdout: expect.stringMatching(/^\w{26}\n$/) })
+  expect(await run('echo $ROOST_JOB; exit 3')).toMatchObject({ status: 3, stdout: first.stdout })
+  expect((await run('true')).stderr).toContain(`already belongs to a different job: ${first.stdout.trim()}`)
+})
+
 test("a secret survives a checkpoint, the worker's restart, and a retry after the submit node is lost", async () => {
   const shared = await shareDirectory(worker)
   const [gate, seen] = [join(shared, 'gate'), join(shared, 'seen')]

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { readDescription, VerifiedSubmission } from '../../../../aem/protocol/index.ts'
+import { readDescription, VerifiedSubmission, jobIdOf } from '../../../../aem/protocol/index.ts'
 import { submitJob } from '../../../../aem/service/api/submission.ts'
 import { SubmitApi } from '../../../../aem/service/api/submit.ts'
 import { formOf } from '../../../../aem/service/http/submitted-form.ts'
@@ -10,8 +10,8 @@ const [origin, other] = peerIds(2) as [PeerId, PeerId]
 
 const check = () => ({ owner: origin, body: { controller: origin, description: { run: 'true' }, inputs: [] } })
 
-function submission(): Request {
-  const statement = { action: 'job.submit', body: {}, atMs: 1, nonce: new Uint8Array(16) }
+function submission(atMs = 1): Request {
+  const statement = { action: 'job.submit', body: {}, atMs, nonce: new Uint8Array(16) }
   const signed = { statement, signer: origin, certificate: new Uint8Array(), signature: new Uint8Array(64) }
   return new Request('http://roost/aem/jobs', { method: 'POST', body: formOf({ statement: signed, files: new Map() }) })
 }
@@ -137,6 +137,39 @@ test('a singleton waits for the quorum, because its predecessor may be running',
   const asking = { caller: { via: 'user' }, signal: new AbortController().signal }
   await expect(jobs.submit(submission(), asking as never)).rejects.toThrow('no quorum')
   expect(routeSubmission.mock.calls).toEqual([[{ mayBeInterim: false }]])
+})
+
+test('without a quorum, only a new key is accepted, and its repeat returns that job', async () => {
+  const { crypto } = new ManualEnv(origin)
+  const body = { ...check().body, key: 'k' }
+  const views = new Map<string, object>()
+  const agent = {
+    view: (id: string) => views.get(id),
+    submitted: async () => undefined,
+    async submit({ statement }: VerifiedSubmission) {
+      const id = jobIdOf(statement, crypto)
+      return views.set(id, { id }).get(id)
+    },
+  }
+  const routeSubmission = async ({ mayBeInterim }: { mayBeInterim: boolean }) => {
+    if (!mayBeInterim) throw new RoostError('GROUP_UNREACHABLE', 'no quorum')
+    return { leader: origin, isInterim: true }
+  }
+  const jobs = new SubmitApi({
+    self: origin,
+    logGroups: { requireAccepting: () => {}, view: () => undefined, routeSubmission, copiesOf: () => 1 },
+    inputKeeper: { keep: async () => [origin] },
+    policyOf: () => ({ require: () => {} }),
+    sealed: { open: async () => ({ body }) },
+    check: () => ({ owner: origin, body }),
+    agent,
+    crypto,
+  } as never)
+  const asking = { caller: { via: 'user' }, signal: new AbortController().signal } as never
+  await expect(jobs.submit(submission(1), asking)).rejects.toThrow('no quorum')
+  const { id } = await jobs.submit(submission(2), asking, { isNewKey: true })
+  expect(await jobs.submit(submission(3), asking)).toMatchObject({ id })
+  expect([...views.keys()]).toEqual([id])
 })
 
 test.each([

@@ -1,11 +1,11 @@
 import type { JSX } from 'preact'
-import { useState } from 'preact/hooks'
+import { useMemo, useState } from 'preact/hooks'
 import type { RerunReply } from '../../../../../aem/commands/launch/index.ts'
 import { isFinal } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { href, navigate, plural, useQuery } from '../../../lib/index.ts'
 import { Checkbox, FormDialog, Loaded, TextField, toast } from '../../../ui/index.ts'
-import { runJobAction, setSubmitWarnings, Warnings } from '../common/index.ts'
+import { runJobAction, setSubmitWarnings, SubmitKey, Warnings } from '../common/index.ts'
 import { Source } from './source.tsx'
 
 /** Shows the description that will be signed, and asks for the job's secrets, which cannot be read back. */
@@ -16,19 +16,20 @@ export function RerunDialog({ job, onClose }: { readonly job: Job; readonly onCl
   const [deps, setDeps] = useState(true)
   const [secrets, setSecrets] = useState<ReadonlyMap<string, string>>(new Map())
   const request = { id: job.id, failed, deps }
+  const submitKey = useMemo(() => new SubmitKey(), [failed, deps, secrets])
   const load = (signal?: AbortSignal): Promise<RerunReply & { warnings: readonly string[] }> =>
     runJobAction('rerun', request, signal)
   const preview = useQuery(`rerun ${JSON.stringify(request)}`, { load, everyMs: 0 })
   const submit = async (): Promise<void> => {
     const confirmed = (preview.data ?? (await load())).digest
-    const { id = '', warnings } = await runJobAction<RerunReply>('rerun', {
-      ...request,
-      confirmed,
-      secrets: Object.fromEntries(secrets),
-    }).catch((thrown: unknown) => {
-      preview.refresh()
-      throw thrown
-    })
+    const { id = '', warnings } = await submitKey
+      .use((fields) =>
+        runJobAction<RerunReply>('rerun', { ...request, ...fields, confirmed, secrets: Object.fromEntries(secrets) }),
+      )
+      .catch((thrown: unknown) => {
+        preview.refresh()
+        throw thrown
+      })
     setSubmitWarnings(id, warnings)
     toast('Submitted the job again')
     navigate(href(['jobs', id]))

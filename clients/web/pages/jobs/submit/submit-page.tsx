@@ -5,7 +5,7 @@ import type { SubmitReply } from '../../../../../aem/commands/launch/index.ts'
 import { encodingOf } from '../../../../../lib/terminal/encoding.ts'
 import { ApiError, href, navigate, plural, sentence, useParam, useSession } from '../../../lib/index.ts'
 import { Button, Card, ErrorNotice, Notice, Page, Tabs, TextArea, TextField, toast } from '../../../ui/index.ts'
-import { NO_MEMBER, runJobAction, setSubmitWarnings, Warnings } from '../common/index.ts'
+import { NO_MEMBER, runJobAction, setSubmitWarnings, SubmitKey, Warnings } from '../common/index.ts'
 import { Editor } from './editor.tsx'
 import { AttachedFiles, FileButton, type ChosenFile } from './files.tsx'
 import { FieldError, FORM_FIELDS, jobFileOf, secretsOf, type FormValues } from './form-fields.ts'
@@ -30,6 +30,7 @@ interface Draft {
 const BLANK: Draft = { values: {}, name: PASTED_NAME, text: '', attachments: [] }
 /** The unsubmitted draft survives a visit to another page, but not a reload. */
 let kept = BLANK
+const submitKey = new SubmitKey()
 
 export function SubmitPage(): JSX.Element {
   const { member } = useSession()
@@ -41,6 +42,7 @@ export function SubmitPage(): JSX.Element {
   const isFile = tab === 'file'
   const change = (fields: Partial<Draft>): void => {
     setDraft((kept = { ...kept, ...fields }))
+    submitKey.reset()
     setOutcome(undefined)
   }
   const send = async (dryRun: boolean): Promise<void> => {
@@ -57,7 +59,8 @@ export function SubmitPage(): JSX.Element {
         user: member?.name,
         dryRun,
       }
-      const reply = await runJobAction<SubmitReply>('submit', request)
+      const post = (fields = {}) => runJobAction<SubmitReply>('submit', { ...request, ...fields })
+      const reply = await (dryRun ? post() : submitKey.use(post))
       const warnings = isFile ? reply.warnings : reply.warnings.map(withoutPosition)
       const id = reply.jobs[0]?.id
       if (id === undefined) return setOutcome({ ...reply, warnings })
@@ -101,7 +104,7 @@ export function SubmitPage(): JSX.Element {
         tabs={TABS}
         onChange={(id) => {
           setTab(id)
-          setOutcome(undefined)
+          change({})
         }}
       >
         <div class="jobs-submit" onKeyDown={onKeyDown}>
@@ -152,7 +155,10 @@ export function SubmitPage(): JSX.Element {
                 placeholder="NAME=value"
                 hint="Optional variables, one per line, that are kept out of the job's description."
                 value={secrets}
-                onChange={setSecrets}
+                onChange={(text) => {
+                  setSecrets(text)
+                  submitKey.reset()
+                }}
                 error={errorIn('secrets')}
               />
               {outcome instanceof Error
