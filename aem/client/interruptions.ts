@@ -1,6 +1,6 @@
 import { inLocalTime, printableLine } from '../../lib/terminal/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { isFinal, stateText } from '../protocol/index.ts'
+import { isFinal } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
 import { requestJson } from './job-api.ts'
 
@@ -11,10 +11,7 @@ const LOOK_MS = 10_000
 function describeInterruption(job: Job): string | undefined {
   const isStill = job.interruption !== undefined || job.state === 'suspended'
   if (isFinal(job.state) || !(isStill || job.isStale)) return undefined
-  const parts = [
-    `${stateText(job)}: ${job.reason}`,
-    job.isStale && `this may be out of date, because ${job.staleReason}`,
-  ]
+  const parts = [`${job.status}: ${job.reason}`, job.isStale && `this may be out of date, because ${job.staleReason}`]
   return printableLine(inLocalTime(parts.filter(Boolean).join('; ')))
 }
 
@@ -29,8 +26,8 @@ export function reportInterruptions(context: CommandContext, id: string, say: (t
     timer.refresh()
     if (!job || isFinal(job.state)) return
     const text = describeInterruption(job)
-    const summary = text && `${stateText(job)} ${job.isStale}`
-    if (summary !== last) say(text ?? `${job.state} again`)
+    const summary = text && `${job.status} ${job.isStale}`
+    if (summary !== last) say(text ?? `${job.status} again`)
     last = summary
   }
   const timer = setTimeout(look, LOOK_MS).unref()

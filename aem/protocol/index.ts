@@ -401,6 +401,7 @@ export {
   type UnitWait,
   describePause,
   findInterruption,
+  findUnitInterruption,
   isStarved,
   starvationAttributes,
   INTERRUPTIONS,

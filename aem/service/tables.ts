@@ -59,7 +59,7 @@ function jobsTable({ host, agent, launcher, logGroups, archive }: TableSources):
       number: ['INTEGER', 'The numeric id, as in `SLURM_JOB_ID`'],
       name: ['TEXT', 'Job name'],
       owner: ['TEXT', 'Member who owns it'],
-      state: ['TEXT', 'State, as in `roost ps`'],
+      state: ['TEXT', 'State, as in `roost ps --state`'],
       reason: ['TEXT', 'Explanation of the state; only the owner and admins see why a job failed'],
       exit_code: ['INTEGER', 'NULL until it ends'],
       units: ['INTEGER', 'Number of units'],
@@ -71,6 +71,7 @@ function jobsTable({ host, agent, launcher, logGroups, archive }: TableSources):
       node: ['TEXT', 'Node at which it was submitted'],
       ...ID_COLUMNS,
       interruption: ['TEXT', 'For a running job: `frozen`, `suspended`, `out-of-contact`, `starved` or NULL'],
+      status: ['TEXT', 'What `roost ps` shows, such as `running`, `frozen` or `cancelling`'],
     }),
     async *rows({ bounds, report, reader }) {
       await logGroups.waitForTakeover()
@@ -85,6 +86,7 @@ function jobsTable({ host, agent, launcher, logGroups, archive }: TableSources):
           number: jobNumberOf(job.id),
           name: job.name,
           state: job.state,
+          status: job.status,
           interruption: job.interruption,
           reason: (seesFailures(host.trust, reader, job.owner) ? job : hideFailure(job)).reason,
           exit_code: job.exitCode,

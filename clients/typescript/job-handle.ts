@@ -142,8 +142,9 @@ export class JobHandle {
     return { port: value.port, close: () => closing.abort() }
   }
 
-  cancel(): Promise<Job> {
-    return this.#act('cancel')
+  /** Asks the job to stop. It is `cancelling` until it has; `force` ends the wait for machines that are down. */
+  cancel(options: { readonly force?: boolean } = {}): Promise<Job> {
+    return this.#act('cancel', options)
   }
 
   hold(): Promise<Job> {

@@ -1,6 +1,13 @@
 import { z } from 'zod'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { cachesIn, listResults, unitLabel, type ResultSource, type ResultUnit } from '../../data/results/index.ts'
+import {
+  cachesIn,
+  listResults,
+  unitLabel,
+  type Listing,
+  type ResultSource,
+  type ResultUnit,
+} from '../../data/results/index.ts'
 import { readActionRequest } from '../../client/index.ts'
 import { findPlan, missingUnitsError } from './plan.ts'
 import { resultSource } from './source.ts'
@@ -8,6 +15,8 @@ import { forViewing } from '../arguments.ts'
 
 /** The most entries that a page gets. The rest are only counted. */
 const ENTRIES_SHOWN_MAX = 10_000
+
+const OUTAGE = /_UNREACHABLE$|^CALL_TIMEOUT$|^CONNECTION_LOST$/
 
 const requestSchema = z.object({ id: z.string().max(64), attempt: z.int().min(1).optional() })
 
@@ -27,16 +36,22 @@ export interface ResultsReply {
   readonly files: readonly ListedFile[]
   /** What the list leaves out, and why. */
   readonly omissions: readonly string[]
+  /** The machines whose results could not be listed, neither there nor from a backup. */
+  readonly unlisted: readonly { readonly node: string; readonly isUnreachable: boolean }[]
 }
 
 type UnitFile = Omit<ListedFile, 'node' | 'unitId' | 'unit'> & { readonly unit: ResultUnit }
 
 export async function listForPage(context: CommandContext, request: Request): Promise<ResultsReply> {
   const { id, attempt } = await readActionRequest(request, requestSchema)
-  const { files, omissions } = await listFiles(await forViewing(context), id, attempt)
+  const { files, omissions, failures } = await listFiles(await forViewing(context), id, attempt)
   return {
     files: files.map(({ unit, ...file }) => ({ ...file, node: unit.node, unitId: unit.unitId, unit: unitLabel(unit) })),
     omissions,
+    unlisted: Array.from(
+      Map.groupBy(failures, ({ unit }) => unit.node),
+      ([node, some]) => ({ node, isUnreachable: some.some(({ error }) => OUTAGE.test(error.code)) }),
+    ),
   }
 }
 
@@ -45,10 +60,14 @@ export async function listFiles(
   context: CommandContext,
   id: string,
   attempt?: number,
-): Promise<{ readonly files: UnitFile[]; readonly omissions: string[] }> {
+): Promise<{ readonly files: UnitFile[]; readonly omissions: string[] } & Pick<Listing, 'failures'>> {
   const plan = await findPlan(context, id, attempt)
   if (plan.folder?.isShared)
-    return { files: [], omissions: [`the job ran in place, so its files are in ${plan.folder.directory}`] }
+    return {
+      files: [],
+      failures: [],
+      omissions: [`the job ran in place, so its files are in ${plan.folder.directory}`],
+    }
   const source = resultSource(context, plan.id)
   let count = 0
   const bounded: ResultSource = {
@@ -74,5 +93,5 @@ export async function listFiles(
     if (isOmitted) omissions.push(`${name} was too large for the backup, and its machine is unavailable`)
     else files.push({ replica, name, bytes, mtimeMs, unit })
   }
-  return { files, omissions: [...new Set(omissions)] }
+  return { files, failures, omissions: [...new Set(omissions)] }
 }

@@ -11,7 +11,7 @@ import {
 import { NEXTFLOW_LABEL } from '../../description/index.ts'
 import type { Job, JobSummary } from '../../service/index.ts'
 import { findJob, readingHeaders, requestJson } from '../../client/index.ts'
-import { runningStateOf, SLURM_STATES, type SlurmState } from './states.ts'
+import { SLURM_STATES, slurmStateOf, type SlurmState } from './states.ts'
 import { CLUSTER_NAME } from '../../slurm/index.ts'
 
 /** What the rows of one listing share. */
@@ -79,8 +79,7 @@ export class JobRow {
   }
 
   get #state(): JobState {
-    const { state } = this.#part ?? this.listed
-    return state === 'running' ? runningStateOf(this.listed) : state
+    return (this.#part ?? this.listed).state
   }
 
   /** Returns the array indexes, such as `7` or `8-20%5`, or undefined outside an array. */
@@ -99,17 +98,19 @@ export class JobRow {
   }
 
   async state(): Promise<SlurmState> {
+    const state = slurmStateOf(this.#state, this.listed)
+    if (state === 'COMPLETING') return state
     // Nextflow takes a task for lost if it is pending after it has run.
     if (this.listed.labels[NEXTFLOW_LABEL.name] === NEXTFLOW_LABEL.value && (await this.#awaitsRestart()))
       return 'SUSPENDED'
     const wasKilled = this.#state === 'failed' && (await this.#summary()).exitCode === EXIT_CODES.killed
     const isOutOfMemory = wasKilled && (await this.job()).units.some(({ exit }) => exit?.kind === 'oom')
-    return isOutOfMemory ? 'OUT_OF_MEMORY' : SLURM_STATES[this.#state]
+    return isOutOfMemory ? 'OUT_OF_MEMORY' : state
   }
 
   /** Returns Slurm's word for why the job waits or has failed. `roost why` gives the details. */
   async reason(): Promise<string> {
-    if (this.#state === 'suspended' && this.listed.interruption === 'frozen') return 'Frozen'
+    if (this.listed.interruption === 'frozen' && slurmStateOf(this.#state, this.listed) === 'SUSPENDED') return 'Frozen'
     if (!this.isPending) return END_REASONS[await this.state()] ?? 'None'
     if (this.#state === 'matched' || this.#state === 'staging-in') return 'None'
     const job = 'units' in this.listed ? this.listed : await this.job()

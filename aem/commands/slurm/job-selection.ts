@@ -14,7 +14,7 @@ import {
 } from '../../client/index.ts'
 import { userName } from '../invocation.ts'
 import { JobRow, type Listing } from './job-row.ts'
-import { runningStateOf, SLURM_STATES, type SlurmState } from './states.ts'
+import { slurmStateOf, type SlurmState } from './states.ts'
 import { listOf } from './tool.ts'
 
 /** How long squeue and scontrol still list a job after its end, which is Slurm's default `MinJobAge`. */
@@ -232,7 +232,7 @@ async function rowsOf(
     .filter(
       ({ state }) =>
         !states ||
-        states.includes(SLURM_STATES[state === 'running' ? runningStateOf(job) : state]) ||
+        states.includes(slurmStateOf(state, job)) ||
         (state === 'failed' && states.includes('OUT_OF_MEMORY')),
     )
     .flatMap(({ state, count, indexes }) =>

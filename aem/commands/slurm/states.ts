@@ -1,4 +1,5 @@
-import type { Interruption, JobState } from '../../protocol/index.ts'
+import { isFinal, type JobState } from '../../protocol/index.ts'
+import type { JobSummary } from '../../service/index.ts'
 import { usageError } from '../../slurm/index.ts'
 
 /** Slurm's job states and their abbreviations. No job here reaches those from BOOT_FAIL on, but filters may name them. */
@@ -6,6 +7,7 @@ export const STATE_CODES = {
   PENDING: 'PD',
   RUNNING: 'R',
   SUSPENDED: 'S',
+  COMPLETING: 'CG',
   COMPLETED: 'CD',
   CANCELLED: 'CA',
   FAILED: 'F',
@@ -13,7 +15,6 @@ export const STATE_CODES = {
   NODE_FAIL: 'NF',
   OUT_OF_MEMORY: 'OOM',
   BOOT_FAIL: 'BF',
-  COMPLETING: 'CG',
   CONFIGURING: 'CF',
   DEADLINE: 'DL',
   PREEMPTED: 'PR',
@@ -48,12 +49,17 @@ export const SLURM_STATES: Readonly<Record<JobState, SlurmState>> = {
   lost: 'NODE_FAIL',
 }
 
-/** Returns the state that a running job has for Slurm, which calls a frozen job suspended too. */
-export function runningStateOf({ interruption }: { readonly interruption?: Interruption | undefined }): JobState {
-  return interruption === 'frozen' || interruption === 'suspended' ? 'suspended' : 'running'
+/** Translates the status of a job, or of its elements in one `state`. Slurm calls a frozen job suspended too. */
+export function slurmStateOf(
+  state: JobState,
+  { interruption, cancelling }: Pick<JobSummary, 'interruption' | 'cancelling'>,
+): SlurmState {
+  if (cancelling && !isFinal(state)) return 'COMPLETING'
+  const isStill = state === 'running' && (interruption === 'frozen' || interruption === 'suspended')
+  return isStill ? 'SUSPENDED' : SLURM_STATES[state]
 }
 
-export const ACTIVE_STATES: readonly SlurmState[] = ['PENDING', 'RUNNING', 'SUSPENDED']
+export const ACTIVE_STATES: readonly SlurmState[] = ['PENDING', 'RUNNING', 'SUSPENDED', 'COMPLETING']
 
 /** Returns whether a job that has ended can be in this state. */
 export function isEndState(state: SlurmState): boolean {

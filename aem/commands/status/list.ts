@@ -1,6 +1,5 @@
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { stateText } from '../../protocol/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
 import {
   pause,
@@ -59,7 +58,7 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
     const gaps = JSON.stringify(reply.unreached)
     // A job that is missing from a degraded list may still exist, so it keeps its last known state.
     const now = new Map(reply.isDegraded ? before : undefined)
-    for (const job of reply.jobs) now.set(job.id, `${stateText(job)}: ${job.reason}`)
+    for (const job of reply.jobs) now.set(job.id, `${job.status}: ${job.reason}`)
     const changed = reply.jobs.filter((job) => before?.get(job.id) !== now.get(job.id))
     const gone = [...(before?.keys() ?? [])].filter((id) => !now.has(id))
     if (before === undefined || changed.length > 0 || gone.length > 0 || gaps !== gapsBefore)
@@ -84,7 +83,7 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], names: Na
     jobs.map((job) => ({
       id: shortId(job.id),
       name: job.name,
-      state: stateText(job),
+      state: job.status,
       queue: job.queue ?? '',
       units: job.unitsCount,
       exit: job.exitCode ?? '',

@@ -6,7 +6,6 @@ import {
   isFinal,
   ITEMS_INPUT,
   STATE_NAMES,
-  stateText,
   gpusText,
   publicUrl,
   withoutSecrets,
@@ -17,17 +16,7 @@ import {
   type GpuRequest,
 } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
-import {
-  after,
-  allEvents,
-  fetchPause,
-  jobEvents,
-  loadNames,
-  pause,
-  showJob,
-  usageText,
-  type Names,
-} from '../../client/index.ts'
+import { after, allEvents, jobEvents, loadNames, pause, showJob, usageText, type Names } from '../../client/index.ts'
 import { inLocalTime, durationText, printableLine, sizeText, timeText } from '../../../lib/terminal/index.ts'
 import { loadLosses, warnOfLikelyCauses } from '../results/index.ts'
 import { describeEvent } from './events.ts'
@@ -73,7 +62,7 @@ async function fetchDetails(context: CommandContext, name: string): Promise<JobD
   const why =
     job.state === 'matched' && job.description
       ? (await whyJob(context, job.id)).headline
-      : await fetchPause(context, job)
+      : job.interruption === 'suspended' && job.reason
   const mayHaveLoss =
     job.description && job.units.some(({ endedAtMs = Infinity }) => Date.now() - endedAtMs >= HANDOVER_MS_MAX)
   const lostResults = mayHaveLoss ? await (await loadLosses()).findLosses(context, job.id) : []
@@ -97,8 +86,7 @@ async function watch(context: CommandContext, name: string): Promise<void> {
   let last: JobDetails | undefined
   for (;;) {
     const details = await fetchDetails(context, last?.id ?? name)
-    if (details.lastNumber !== last?.lastNumber || details.interruption !== last.interruption)
-      context.output.record(details)
+    if (details.lastNumber !== last?.lastNumber || details.status !== last.status) context.output.record(details)
     last = details
     const names = await loadNames(context)
     screen.begin()
@@ -140,7 +128,7 @@ function print({ output }: CommandContext, details: JobDetails, names: Names): v
   output.table(
     details.units.map((unit) => ({
       unit: unit.index,
-      state: unitStateText(unit, details),
+      state: unit.status,
       node: unit.node === undefined ? '' : names.node(unit.node),
       time: unit.startedAtMs === undefined ? '' : durationText((unit.endedAtMs ?? Date.now()) - unit.startedAtMs),
       used: unit.usage ? usageText(unit.usage) : '',
@@ -162,12 +150,6 @@ function print({ output }: CommandContext, details: JobDetails, names: Names): v
     details.events.map((event) => eventRow(event, details.submittedAtMs, names)),
     ['time', 'event', 'detail'],
   )
-}
-
-/** The job's interruption is that of one of its units, so it is shown here only if no other is running. */
-function unitStateText({ state, health }: Job['units'][number], { units, interruption }: Job): string {
-  const isOnly = state === 'running' && units.filter((unit) => unit.state === 'running').length === 1
-  return isOnly && interruption ? stateText({ state, interruption }) : (health ?? state)
 }
 
 function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submittedAtMs: number, names: Names) {
@@ -235,7 +217,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
     ['name', job.name],
     ['number', job.number?.toString()],
     ['labels', labels.length === 0 ? undefined : labels.join(' ')],
-    ['state', stateText(job)],
+    ['state', job.status],
     ['reason', inLocalTime(job.reason)],
     ['outage', job.staleReason],
     ['why', job.why === job.reason ? undefined : job.why && inLocalTime(job.why)],
@@ -268,8 +250,8 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
       'children',
       description?.children && `up to ${description.children.count}; see \`roost ps --all --parent ${job.id}\``,
     ],
-    ['controller', `${job.controller} (${names.node(job.controller)})`],
-    ['submitted', timeText(job.submittedAtMs)],
+    ['controller', job.controlledBy && `${job.controlledBy} (${names.node(job.controlledBy)})`],
+    ['submitted', `${timeText(job.submittedAtMs)} on ${names.node(job.controller)}`],
     ['begin', description?.beginMs === undefined ? undefined : timeText(description.beginMs)],
     ['deadline', description?.deadlineMs === undefined ? undefined : timeText(description.deadlineMs)],
     ['started', job.startedAtMs === undefined ? undefined : timeText(job.startedAtMs)],

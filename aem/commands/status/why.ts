@@ -3,7 +3,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime, printableLine } from '../../../lib/terminal/index.ts'
 import type { Why } from '../../service/index.ts'
 import { findJob, readingHeaders, requestJson, shortId, withQueue } from '../../client/index.ts'
-import { describeEstimate, stateText } from '../../protocol/index.ts'
+import { describeEstimate } from '../../protocol/index.ts'
 
 /** The maximum number of nodes named for each reason. The rest are only counted. */
 const NAMED_COUNT_MAX = 3
@@ -19,7 +19,7 @@ export async function why(context: CommandContext, subject: string, options: { r
   output.document(answer)
   const members = await loadMemberNames(context)
   if (answer.job !== undefined)
-    output.line(`${shortId(answer.job.id)} ${stateText(answer.job)}: ${printableLine(inLocalTime(answer.job.reason))}`)
+    output.line(`${shortId(answer.job.id)} ${answer.job.status}: ${printableLine(inLocalTime(answer.job.reason))}`)
   output.line(printableLine(inLocalTime(members.inText(answer.headline))))
   if (answer.estimate) output.line(printableLine(describeEstimate(answer.estimate, Date.now())))
   if (answer.nodes.length > 0) {

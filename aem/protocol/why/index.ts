@@ -11,6 +11,7 @@ export { conditionsOf } from './condition.ts'
 export { explain, wantedOf, type Explained } from './explain.ts'
 export {
   findInterruption,
+  findUnitInterruption,
   isStarved,
   starvationAttributes,
   INTERRUPTIONS,

@@ -15,18 +15,23 @@ export interface Interrupted {
   readonly reason: string
 }
 
+export interface ObservedUnit {
+  readonly index: number
+  readonly state: string
+  readonly node?: string | undefined
+  readonly unitId?: string | undefined
+  readonly leaseMs?: number | undefined
+}
+
 export interface ObservedJob {
   readonly owner: string
   readonly reason: string
-  readonly units: readonly {
-    readonly index: number
-    readonly state: string
-    readonly node?: string | undefined
-    readonly unitId?: string | undefined
-    readonly leaseMs?: number | undefined
-  }[]
+  readonly units: readonly ObservedUnit[]
   readonly reserved?: unknown
-  readonly silences?: readonly { readonly unit: number; readonly frozenAtMs?: number | undefined }[]
+  readonly cancelling?: unknown
+  readonly retrying?: unknown
+  readonly suspending?: { readonly isOn: boolean } | undefined
+  readonly silences?: readonly { readonly unit: number; readonly frozenAtMs?: number | undefined }[] | undefined
   readonly description?: { readonly attached?: unknown } | undefined
 }
 
@@ -38,32 +43,63 @@ export interface Observer {
   isFrozen(unitId: string): boolean
 }
 
-/** Explains why a job's running units make no progress, or cannot be seen to. A worker's own knowledge comes first. */
-export function findInterruption(job: ObservedJob, { wallMs, nodeOf, isFrozen }: Observer): Interrupted | undefined {
-  if (job.reserved) return undefined
-  const running = job.units.filter(({ state }) => state === 'running')
-  const frozen = running.find(({ unitId }) => unitId !== undefined && isFrozen(unitId))
-  if (frozen) {
-    const reason = `it is frozen on ${nodeOf(frozen.node!)?.name ?? frozen.node}, until that machine reaches the job's controller`
-    return { interruption: 'frozen', reason }
+/** Why a unit is interrupted. `source` ranks the evidence: the worker's own, the log's, membership's, or an attribute. */
+interface Finding extends Interrupted {
+  readonly source: (typeof SOURCES)[number]
+}
+
+const SOURCES = ['worker', 'log', 'membership', 'attributes'] as const
+
+/** The clause of a logged reason that names the end of a lease. That is only a bound, and the log does not age. */
+const LEASE_CLAUSE = /the job may (?:keep running there|be running) until (\d[^;]*)/
+
+/** Explains why a job's running units make no progress, or cannot be seen to. The best evidence decides. */
+export function findInterruption(job: ObservedJob, observer: Observer): Interrupted | undefined {
+  const rankOf = ({ source, interruption }: Finding): number =>
+    SOURCES.indexOf(source) * INTERRUPTIONS.length + INTERRUPTIONS.indexOf(interruption)
+  const findings = job.units.flatMap((unit) => findUnitInterruption(job, unit, observer) ?? [])
+  const [first] = findings.toSorted((one, other) => rankOf(one) - rankOf(other))
+  if (!first) return undefined
+  const { interruption, source, reason } = first
+  if (source === 'log') {
+    const mayRun = findings.some((finding) => finding.interruption === 'out-of-contact')
+    const clause = mayRun ? 'the job freezes by $1 at the latest, if it has not already' : 'the job is frozen'
+    return { interruption, reason: job.reason.replace(LEASE_CLAUSE, clause) }
   }
-  const silences = (job.silences ?? []).flatMap(({ unit, frozenAtMs }) => {
-    const silent = running.find(({ index }) => index === unit)
+  const hasRequest = (job.cancelling ?? job.retrying ?? job.suspending) !== undefined
+  return { interruption, reason: source === 'membership' && hasRequest ? `${job.reason}; ${reason}` : reason }
+}
+
+/** Explains why one running unit makes no progress, or cannot be seen to. */
+export function findUnitInterruption(
+  job: ObservedJob,
+  unit: ObservedUnit,
+  { wallMs, nodeOf, isFrozen }: Observer,
+): Finding | undefined {
+  if (job.reserved || unit.state !== 'running') return undefined
+  const node = nodeOf(unit.node!)
+  const name = node?.name ?? unit.node
+  const frozen = {
+    interruption: 'frozen',
+    reason: `it is frozen on ${name}, until that machine reaches the job's controller`,
+  } as const
+  const unknown = {
+    interruption: 'out-of-contact',
+    reason: `${name} does not answer, so it is not known whether the process still runs`,
+  } as const
+  if (unit.unitId !== undefined && isFrozen(unit.unitId)) return { ...frozen, source: 'worker' }
+  const silence = job.silences?.find((one) => one.unit === unit.index)
+  if (silence) {
     // In a log from before 0.4, a silence lacks `frozenAtMs`, and its unit is frozen. A unit without a lease never freezes.
-    return silent ? (frozenAtMs ?? (silent.leaseMs === undefined ? Infinity : 0)) : []
-  })
-  if (silences.length > 0)
-    return { interruption: Math.min(...silences) <= wallMs ? 'frozen' : 'out-of-contact', reason: job.reason }
-  const down = running.map(({ node }) => nodeOf(node!)).find((node) => node?.state === 'dead' || node?.state === 'left')
-  if (down) return { interruption: 'out-of-contact', reason: `${job.reason}; ${down.name} does not answer` }
-  const pause = describePause(job, nodeOf)
-  if (pause !== undefined) return { interruption: 'suspended', reason: pause }
-  const starved = running.find(
-    ({ node, unitId }) => unitId !== undefined && isStarved(unitId, nodeOf(node!)?.attributes),
-  )
-  if (!starved) return undefined
-  const reason = `it gets almost no CPU time, because ${nodeOf(starved.node!)!.name} is busy with other work; it will move if that helps`
-  return { interruption: 'starved', reason }
+    const frozenAtMs = silence.frozenAtMs ?? (unit.leaseMs === undefined ? Infinity : 0)
+    return { ...(frozenAtMs <= wallMs ? frozen : unknown), source: 'log' }
+  }
+  if (node?.state === 'dead' || node?.state === 'left') return { ...unknown, source: 'membership' }
+  const pause = describePause({ owner: job.owner, description: job.description, units: [unit] }, nodeOf)
+  if (pause !== undefined) return { interruption: 'suspended', reason: pause, source: 'attributes' }
+  if (unit.unitId === undefined || !isStarved(unit.unitId, node?.attributes)) return undefined
+  const reason = `it gets almost no CPU time, because ${name} is busy with other work; it will move if that helps`
+  return { interruption: 'starved', reason, source: 'attributes' }
 }
 
 /** How many starved units a node advertises, and how much of their ids. Every node stores its descriptor. */
@@ -80,13 +116,15 @@ export function isStarved(unitId: string, { StarvedUnits: tags }: Attributes = {
   return Array.isArray(tags) && tags.includes(unitId.slice(-STARVED_ID_CHARS))
 }
 
-/** Returns the state to show to people. JSON keeps `state` and `interruption` apart. */
+/** Returns a job's `status`, which is what clients show. Only the daemon calls this. */
 export function stateText(job: {
   readonly state: JobState
   readonly interruption?: Interruption | undefined
   readonly cancelling?: unknown
+  readonly suspending?: ObservedJob['suspending']
 }): string {
-  const isCancelling = job.cancelling !== undefined && !isFinal(job.state)
-  if (job.interruption === 'out-of-contact') return `${isCancelling ? 'cancelling' : job.state}, out of contact`
-  return isCancelling ? 'cancelling' : (job.interruption ?? job.state)
+  const change = job.suspending && (job.suspending.isOn ? 'suspending' : 'resuming')
+  const pending = job.cancelling !== undefined && !isFinal(job.state) ? 'cancelling' : change
+  if (job.interruption === 'out-of-contact') return `${pending ?? job.state}, out of contact`
+  return pending ?? job.interruption ?? job.state
 }

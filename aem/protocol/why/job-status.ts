@@ -27,7 +27,7 @@ export function describeStatus(view: JobView, nameOf: (node: string) => string):
   if (view.cancelling && view.silences?.length)
     return `it is ${view.reason}; if that machine is gone for good, run \`roost cancel --force ${view.id}\``
   if (view.cancelling) return `it is being cancelled: ${view.cancelling.reason}`
-  if (view.silences?.[0]) return `it is ${view.silences[0].reason}`
+  if (view.silences?.length) return `it is ${view.reason}`
   if (view.placement === 'matched') return `it is about to start${where}: ${view.reason}`
   if (view.placement === 'placed')
     return view.startedAtMs === undefined

@@ -16,7 +16,7 @@ interface PlacedJob {
   readonly owner?: string
   readonly units: readonly { readonly state: string; readonly node?: string | undefined }[]
   readonly reserved?: unknown
-  readonly silences?: readonly unknown[]
+  readonly silences?: readonly unknown[] | undefined
   readonly description?: { readonly attached?: unknown } | undefined
 }
 

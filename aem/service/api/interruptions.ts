@@ -1,19 +1,25 @@
 import type { Nodes } from '../../../overlay/contract/index.ts'
-import type { Attributes } from '../../../overlay/index.ts'
+import type { Attributes, PeerId } from '../../../overlay/index.ts'
 import type { BackEnd } from '../../execution/index.ts'
 import {
   elementIdOf,
   findInterruption,
+  findUnitInterruption,
   groupsOf,
   indexesOf,
+  isFinal,
   isStarved,
+  stateText,
+  submittedIdOf,
   type Interrupted,
   type JobAgent,
+  type JobState,
   type JobView,
   type ObservedJob,
   type Observer,
   type UnitId,
 } from '../../protocol/index.ts'
+import type { Job } from '../http/index.ts'
 
 export interface InterruptionSources {
   readonly nodes: Pick<Nodes, 'get'>
@@ -21,21 +27,46 @@ export interface InterruptionSources {
   readonly agent: Pick<JobAgent, 'view'>
 }
 
-/** Explains why a job is not making progress although it has started. An array is interrupted if all that runs of it is. */
-export function interruptionOf(
-  job: JobView | ObservedJob,
-  { nodes, launcher, agent }: InterruptionSources,
-): Interrupted | undefined {
-  const observer: Observer = {
+/** The fields of a job that depend on what this node sees now, and not only on the log. */
+export type JobStatus = Pick<Job, 'status'> & Partial<Interrupted>
+
+type StartedJob = ObservedJob & { readonly state: JobState }
+
+/** Returns a job's status and, if it is not making progress although it has started, why. */
+export function interruptionOf(job: JobView | StartedJob, sources: InterruptionSources): JobStatus {
+  const { state, cancelling, suspending } = job
+  const interrupted = findInJobOrArray(job, sources)
+  return { ...interrupted, status: stateText({ state, cancelling, suspending, ...interrupted }) }
+}
+
+/** Adds the status of each unit, and the acting controller, unless the job is another node's answer and has them. */
+export function withUnitStatus(job: Job, sources: InterruptionSources & { readonly self: PeerId }): Job {
+  if (isFinal(job.state) || !(job.isStale || sources.agent.view(submittedIdOf(job.id)))) return job
+  const observer = observerOf(sources)
+  const units = job.units.map((unit) => {
+    const found = findUnitInterruption(job, unit, observer)
+    if (!found) return unit
+    return { ...unit, status: stateText({ state: 'running', ...found }), reason: found.reason }
+  })
+  return { ...job, units, ...(!job.isStale && { controlledBy: sources.self }) }
+}
+
+function observerOf({ nodes, launcher }: InterruptionSources): Observer {
+  return {
     wallMs: Date.now(),
     nodeOf: (id) => nodes.get(id),
     isFrozen: (unitId) => launcher.isFrozen?.(unitId) === true,
   }
+}
+
+/** An array is interrupted if all that runs of it is. */
+function findInJobOrArray(job: JobView | ObservedJob, sources: InterruptionSources): Interrupted | undefined {
+  const observer = observerOf(sources)
   if (!('array' in job) || !job.array) return findInterruption(job, observer)
   const running = groupsOf(job.array).find(({ state }) => state === 'running')
   let first: Interrupted | undefined
   for (const index of running ? indexesOf(running) : []) {
-    const element = agent.view(elementIdOf(job.id, index))
+    const element = sources.agent.view(elementIdOf(job.id, index))
     const found = element && findInterruption(element, observer)
     if (!found) return undefined
     first ??= found

@@ -14,7 +14,6 @@ import {
   submittedIdOf,
   unitIdOf,
   viewOf,
-  type Interrupted,
   type JobAgent,
   type JobEvent,
   type JobId,
@@ -27,7 +26,7 @@ import {
 import type { Job } from '../http/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import type { KeptCancellations } from './kept-cancellations.ts'
-import { interruptionOf } from './interruptions.ts'
+import { interruptionOf, type JobStatus } from './interruptions.ts'
 
 /** How long a controller that seems to be up may take to answer. It covers a normal failover. */
 const PATIENCE_MS = 4_000
@@ -97,13 +96,14 @@ export class StaleJobs {
   }
 
   /** Explains why a job from `find` or `list` has stalled. An array is judged by its elements on this node. */
-  interruptionOf(job: JobView | Job): Interrupted | undefined {
+  interruptionOf(job: JobView | Job): JobStatus {
     if (!job.array) return interruptionOf(job, this.#dependencies)
     const units = this.#dependencies.agent
       .running()
       .filter(({ order }) => submittedIdOf(order.jobId) === job.id)
       .map(({ order: { index, unitId } }) => ({ index, unitId, state: 'running', node: this.#dependencies.self }))
-    return interruptionOf({ owner: job.owner, reason: job.reason, units }, this.#dependencies)
+    const { owner, state, reason, cancelling } = job
+    return interruptionOf({ owner, state, reason, cancelling, units }, this.#dependencies)
   }
 
   /** Returns the events that this node has of a job or array. */
@@ -223,6 +223,8 @@ function jobOfUnits(known: readonly KnownUnit[]): Job | undefined {
   const hasEnded = units.every(({ exit }) => exit) && latest.every(({ status }) => status.isSettled)
   const exitCode = units.map(exitCodeOf).find((code) => code !== 0) ?? 0
   const exited = units.find(({ exit }) => exit)
+  const endState = exitCode === 0 ? 'done' : 'failed'
+  const state = hasEnded ? endState : 'running'
   return {
     ...{
       id,
@@ -235,12 +237,13 @@ function jobOfUnits(known: readonly KnownUnit[]): Job | undefined {
       placement: 'placed',
       lastNumber: 0,
     },
-    units: units as Job['units'],
-    state: 'running',
+    units: units.map((unit) => ({ ...unit, status: unit.state })) as Job['units'],
+    state,
+    status: state,
     reason: exited && !hasEnded ? unrecordedText(exited) : 'known only from its units on this machine',
     submittedAtMs: first.firstMs,
     startedAtMs: first.firstMs,
-    ...(hasEnded && { state: exitCode === 0 ? 'done' : 'failed', exitCode, endedAtMs: first.lastMs }),
+    ...(hasEnded && { exitCode, endedAtMs: first.lastMs }),
   }
 }
 

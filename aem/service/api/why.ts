@@ -12,6 +12,7 @@ import {
   readDescription,
   requirementOf,
   shortfallOf,
+  stateText,
   submittedIdOf,
   waitText,
   type CapacityReport,
@@ -113,6 +114,7 @@ export class JobExplainer {
     const {
       id,
       state,
+      status,
       interruption,
       cancelling,
       reason,
@@ -127,7 +129,7 @@ export class JobExplainer {
         ? 'it has ended'
         : `its controller cannot be reached, so nothing is started or recorded for it: ${shown.staleReason}`
       return {
-        job: { id, state, interruption, cancelling, reason },
+        job: { id, state, status, interruption, cancelling, reason },
         ...settled(headline, description ?? { nodes: units.length }),
       }
     }
@@ -145,9 +147,9 @@ export class JobExplainer {
       return whySchema.parse(await boundedJson(response, WHY_BYTES_MAX))
     }
     const view = agent.service(id)?.view ?? (await agent.find(id))
-    const why = await this.#ofView(view, call)
+    const why = await this.#ofView(interruption ? { ...view, reason } : view, call)
     const estimate = agent.estimate(view)
-    const job = (interruption ?? cancelling) && { id, state, interruption, cancelling, reason }
+    const job = (interruption ?? cancelling) && { id, state, status, interruption, cancelling, reason }
     return { ...why, ...(job && { job }), ...(estimate && { estimate }) }
   }
 
@@ -155,7 +157,7 @@ export class JobExplainer {
     const { agent, nodes } = this.#dependencies
     const { id, owner, state, reason } = view
     const policy = this.#dependencies.policyOf(view)
-    const job = { id, state, reason }
+    const job = { id, state, status: stateText(view), reason }
     const pause = describePause(view, (node) => nodes.get(node))
     const status = pause ?? describeStatus(view, (node) => nodes.get(node)?.name || node)
     const quota = agent.quotaWait(id)

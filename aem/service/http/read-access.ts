@@ -16,6 +16,7 @@ import {
   readReading,
   readSubmission,
   reservedSizeOf,
+  stateText,
   submittedIdOf,
   type CheckStatement,
   type JobChanges,
@@ -105,13 +106,21 @@ export function ownJob(view: JobView): Job {
     results: _results,
     logLength: _logLength,
     modification: _signed,
+    units: _units,
     update,
     ...visible
   } = view
   const { name, labels, queue, allow, parent } = view.description
   const reservedSize = reservedSizeOf(view)
+  const units = view.units.map((unit) =>
+    view.state === 'suspended' && unit.state === 'running'
+      ? { ...unit, status: 'suspended', reason: 'the job is suspended' }
+      : { ...unit, status: unit.health ?? unit.state },
+  )
   return {
-    ...(structuredClone(visible) as Omit<Job, 'name' | 'labels' | 'array'>),
+    ...(structuredClone(visible) as Omit<Job, 'name' | 'labels' | 'array' | 'status' | 'units' | 'silences'>),
+    units: structuredClone(units) as Job['units'],
+    status: stateText(view),
     number: jobNumberOf(view.id),
     ...(wraps && { sealed: 'the job has not been opened' }),
     name,

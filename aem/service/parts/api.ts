@@ -11,6 +11,7 @@ import {
   TopSampler,
   UnitApi,
   UsageAccounts,
+  withUnitStatus,
   Prospects,
   type ApiDependencies,
 } from '../api/index.ts'
@@ -92,6 +93,7 @@ function routesOf(parts: Parts): Routes {
       mappings: settings.mappings,
       namedQueues: common.namedQueues,
       submissions,
+      observed: (job) => withUnitStatus(job, { self, nodes, agent, launcher }),
       localUnits,
       explainer,
       children: async () =>

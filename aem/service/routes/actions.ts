@@ -8,14 +8,14 @@ const ACTIONS = Object.keys(JOB_ACTIONS) as JobAction[]
 export const routes = Object.fromEntries(ACTIONS.map((action) => [action, routeOf(action)]))
 
 /** Returns one route for each entry of `JOB_ACTIONS`. */
-export function actionRoutes({ jobs }: RouteHandlers) {
+export function actionRoutes({ jobs, observed }: RouteHandlers) {
   const router = createRouter()
   const addRoute = (action: JobAction) =>
     router.openapi(routeOf(action), async (context) => {
       const id = jobPrefix(context.req.valid('param').id)
       const statement = new Uint8Array(await context.req.arrayBuffer())
       const wasKept = context.req.query('kept') === 'true'
-      return context.json(await jobs.perform(id, { action, statement, wasKept }, requestOf(context)), 200)
+      return context.json(observed(await jobs.perform(id, { action, statement, wasKept }, requestOf(context))), 200)
     })
   for (const action of ACTIONS) addRoute(action)
   // The path type of `addRoute` is a union over all actions, so the typed client sees every route.

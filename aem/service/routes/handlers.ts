@@ -19,7 +19,7 @@ import type {
   Prospects,
 } from '../api/index.ts'
 import type { FolderService } from '../folders/index.ts'
-import { pushed, STATEMENT_HEADER, VIEWER_HEADER } from '../http/index.ts'
+import { pushed, STATEMENT_HEADER, VIEWER_HEADER, type Job } from '../http/index.ts'
 import type { InputKeeper, KeptJobs } from '../keepers/index.ts'
 import type { InputReader, SubmitterFiles } from '../staging/index.ts'
 import type { BackEnd, GpuMonitor, JobTrials } from '../../execution/index.ts'
@@ -36,6 +36,8 @@ export interface RouteHandlers {
   readonly namedQueues: () => readonly NamedQueue[]
   readonly submissions: SubmitApi
   readonly jobs: JobApi
+  /** Completes a job that is about to be returned with what this node sees of its units. */
+  readonly observed: (job: Job) => Job
   readonly sealed: SealedJobs
   readonly events: EventApi
   readonly folders: FolderService

@@ -104,7 +104,7 @@ export const routes = {
 
 /** Returns the routes that submit, list and inspect jobs. */
 export function submitAndInspectRoutes({ submissions, jobs, sealed, events, localUnits, ...keeping }: RouteHandlers) {
-  const { inputKeeper, inputReader, keptJobs } = keeping
+  const { inputKeeper, inputReader, keptJobs, observed } = keeping
   return createRouter()
     .openapi(routes.submit, async (context) =>
       context.json(await submissions.submit(context.req.raw, requestOf(context), context.req.valid('query')), 200),
@@ -123,7 +123,7 @@ export function submitAndInspectRoutes({ submissions, jobs, sealed, events, loca
       context.json(await jobs.list(context.req.valid('query'), requestOf(context)), 200),
     )
     .openapi(routes.show, async (context) =>
-      context.json(await jobs.show(jobPrefix(context.req.valid('param').id), requestOf(context)), 200),
+      context.json(observed(await jobs.show(jobPrefix(context.req.valid('param').id), requestOf(context))), 200),
     )
     .openapi(routes.written, async (context) =>
       context.json(await jobs.written(jobPrefix(context.req.valid('param').id), requestOf(context)), 200),

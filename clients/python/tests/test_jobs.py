@@ -52,7 +52,9 @@ def test_lists_and_cancels_a_waiting_job(grid):
     first.update(time="2h", priority=3)
     assert first.status().details["changes"] == {"timeMs": 7_200_000, "priority": 3}
     assert [job.id for job in grid.list_jobs(labels={"kind": "a,b"})] == [first.id]
-    first.cancel()
+    assert first.status().status == "held"
+    first.cancel(force=True)
+    assert first.status().details["cancelling"]["isForced"]
     status = second.wait(check=False)
     assert (status.state, status.details["array"]["count"]) == ("cancelled", 3)
 

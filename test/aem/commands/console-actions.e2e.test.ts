@@ -115,6 +115,26 @@ test('reruns ask for secrets again, and repair a pipeline step by step', async (
   expect(await page.read(await page.rerun({ id: second }))).toBe('good\n')
 })
 
+test('a repeat with a key returns the same job, and only a first try cancels a partly submitted file', async () => {
+  const page = new Page(await new Grid().add(0))
+  const [id] = await page.submit('run: x\nhold: true', { key: 'a', isNewKey: true })
+  const rerunId = await page.rerun({ id, key: 'b', isNewKey: true })
+  expect(await page.rerun({ id, key: 'b' })).toBe(rerunId)
+  for (const [key, isNewKey] of [
+    ['first', true],
+    ['retry', false],
+  ] as const) {
+    const file = `jobs: [{ name: ${key}, run: x, hold: true }, { run: x, queue: absent }]`
+    await expect(page.submit(file, { key, isNewKey })).rejects.toThrow('absent')
+  }
+  const { jobs } = await page.list()
+  expect(jobs).toHaveLength(4)
+  expect(Object.fromEntries(jobs.map(({ name, status }) => [name, status]))).toMatchObject({
+    first: expect.stringMatching(/^cancel/),
+    retry: 'held',
+  })
+})
+
 test('the job list has details on request, and says when it is cut', async () => {
   const page = new Page(await new Grid().add(0))
   const [array, next] = await page.submit(

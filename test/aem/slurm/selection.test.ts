@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { actOnJobs, selectJobs } from '../../../aem/commands/slurm/job-selection.ts'
-import { isEndState, parseStates } from '../../../aem/commands/slurm/states.ts'
+import { ACTIVE_STATES, isEndState, parseStates } from '../../../aem/commands/slurm/states.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
@@ -45,6 +45,19 @@ test('gives a very large group of elements one row', async () => {
   const { rows } = await selectJobs(contextWith(job(idOf('a'), { array: { groups } })), { ids: [idOf('a')] })
   expect(rows.length).toBe(3)
   expect(await Promise.all(rows.map((row) => row.state()))).toEqual(['FAILED', 'FAILED', 'COMPLETED'])
+})
+
+test('a job is completing from its cancellation until it has stopped', async () => {
+  const cancelling = { by: 'me', reason: '' }
+  const groups = ['cancelled', 'running'].map((state, index) => ({ state, count: 1, indexes: String(index) }))
+  const jobs = [
+    job(idOf('a'), { state: 'running', interruption: 'frozen', cancelling }),
+    job(idOf('b'), { state: 'running', startedAtMs: 1, array: { groups }, cancelling }),
+    job(idOf('c'), { state: 'cancelled', cancelling }),
+  ]
+  const { rows } = await selectJobs(contextWith(...jobs), { ids: jobs.map(({ id }) => id), states: ACTIVE_STATES })
+  const shown = await Promise.all(rows.map(async (row) => [row.id, await row.state()]))
+  expect(Object.fromEntries(shown)).toEqual({ [idOf('a')]: 'COMPLETING', [`${idOf('b')}_1`]: 'COMPLETING' })
 })
 
 test('takes every state code in squeue(1), and looks for ended jobs only if they can match', () => {

@@ -107,7 +107,7 @@ print(*(oct(os.stat(path).st_mode & 0o777) for path in ("o", "private/o")))`,
     const request = `curl -s http://127.0.0.1:${(await job.tunnel(port)).port}`
     expect((await runAs(owner, request)).stdout).toBe('served')
     await expect(runAs(laptop, request)).rejects.toMatchObject({ stdout: '' })
-    await job.cancel()
+    expect(await job.cancel({ force: true })).toMatchObject({ cancelling: { isForced: true } })
   })
 
   test('a client that is generated from the OpenAPI document works on a laptop', async () => {

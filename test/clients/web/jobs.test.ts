@@ -2,6 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Attempt } from '../../../aem/protocol/index.ts'
 import type { JobSummary } from '../../../aem/service/index.ts'
+import { ApiError, offlineError } from '../../../clients/web/lib/api-error.ts'
+import { SubmitKey } from '../../../clients/web/pages/jobs/common/submit-key.ts'
 import { refusalOf } from '../../../clients/web/pages/jobs/common/permissions.ts'
 import { GRAPH_JOBS_MAX, layOut } from '../../../clients/web/pages/jobs/job/graph-layout.ts'
 import { periodsOf } from '../../../clients/web/pages/jobs/job/periods.ts'
@@ -16,6 +18,7 @@ const JOB: JobSummary = {
   labels: { team: 'vfx' },
   owner: 'me',
   state: 'queued',
+  status: 'queued',
   reason: '',
   controller: 'n',
   unitsCount: 1,
@@ -144,4 +147,20 @@ test('the form omits blank fields, and does not read a bare number as bytes or s
   expect(() => jobFileOf({ run: 'x', memory: '4' })).toThrow('Add a unit')
   expect(secretsOf('A=b=c\n\n')).toEqual({ A: 'b=c' })
   expect(() => secretsOf('A=1\nsesame')).toThrow(/^Line 2: expected NAME=value.$/)
+})
+
+test("a submission's key is kept until the page knows that it has succeeded or has had no effect", async () => {
+  const refusal = new ApiError('refused', { certain: true })
+  const submitKey = new SubmitKey()
+  const sent: { key: string; isNewKey: boolean }[] = []
+  for (const error of [refusal, offlineError(), refusal, undefined, undefined])
+    await Promise.allSettled([
+      submitKey.use(async (fields) => {
+        sent.push(fields)
+        if (error) throw error
+      }),
+    ])
+  const keys = sent.map(({ key }) => key)
+  expect(keys.map((key) => keys.indexOf(key))).toEqual([0, 1, 1, 1, 4])
+  expect(sent.map(({ isNewKey }) => isNewKey)).toEqual([true, true, false, false, true])
 })

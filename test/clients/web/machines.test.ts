@@ -96,7 +96,7 @@ describe('what needs attention', () => {
       { name: 'new', state: 'queued', reason: '', submittedAtMs: 0, waitingSinceMs: nowMs },
       { name: 'later', state: 'queued', reason: 'starts after job 7m2k is done', submittedAtMs: 0 },
       { name: 'held', state: 'held', submittedAtMs: 0 },
-      { name: 'slow', state: 'running', reason: 'no CPU', interruption: 'starved' },
+      { name: 'slow', state: 'running', reason: 'no CPU', interruption: 'starved', status: 'starved' },
       { name: 'paused', state: 'running', reason: '', interruption: 'suspended' },
     ]
     expect(titles({ jobs })).toEqual([
@@ -114,7 +114,7 @@ describe('what needs attention', () => {
     const jobs = [
       { name: 'broken', state: 'failed', endedAtMs: nowMs },
       { name: 'stuck', state: 'queued', reason: '', submittedAtMs: 0 },
-      { name: 'cold', state: 'running', interruption: 'frozen', reason: '' },
+      { name: 'cold', state: 'running', interruption: 'frozen', status: 'frozen', reason: '' },
       { name: 'paused', state: 'running', interruption: 'suspended', reason: '' },
     ]
     expect(titles({ jobs, doctor: { machine: 'a', checks } })).toEqual([

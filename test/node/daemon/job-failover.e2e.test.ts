@@ -64,6 +64,9 @@ test('the new controller starts a queued job with its input files, and the submi
   await first.machine.untilReplicated(id)
   await until('n2 keeps its file', async () => (await first.machine.ask(`/aem/jobs/${id}`)).keepers.length === 2)
   await kill(first)
+  await expect
+    .poll(async () => (await second.machine.run('show', id)).stdout, { timeout: 60_000 })
+    .toMatch(/^controller +\w+ \(n[23]\)\nsubmitted .* on n1$/m)
   fourth.daemon = await fourth.machine.up()
   await until('it is done', async () => (await stateOf(second, id)) === 'done', 60_000)
   first.daemon = await first.machine.up()

@@ -24,6 +24,15 @@ export const interruption = z.enum(INTERRUPTIONS).optional().openapi({
     "Qualifies `running`: frozen by a cut-off worker, suspended for a machine's owner, on a machine that does not answer, or starved of CPU time.",
 })
 
+export const status = z
+  .string()
+  .max(64)
+  .openapi({
+    description:
+      'What to show to people: `state`, unless the job is cancelling, suspending or resuming, or has an `interruption`.',
+    examples: ['running', 'frozen', 'cancelling, out of contact'],
+  })
+
 export const isStale = z.boolean().optional().openapi({
   description:
     "Set if this comes from the node's own copy and may be out of date. Allow that with `stale=true` in the query.",

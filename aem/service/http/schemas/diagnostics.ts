@@ -1,11 +1,11 @@
 import { z } from '@hono/zod-openapi'
 import { JOB_STATES, REPORTED_ALLOCATIONS_MAX, VERDICT_KINDS } from '../../../protocol/index.ts'
-import { cancelling, interruption, count, jobId, peer, estimateSchema } from './common.ts'
+import { cancelling, interruption, count, jobId, peer, status, estimateSchema } from './common.ts'
 
 export const whySchema = z
   .object({
     job: z
-      .object({ id: jobId, state: z.enum(JOB_STATES), interruption, cancelling, reason: z.string() })
+      .object({ id: jobId, state: z.enum(JOB_STATES), status, interruption, cancelling, reason: z.string() })
       .optional()
       .openapi({ description: 'Omitted for a description that was not submitted.' }),
     headline: z

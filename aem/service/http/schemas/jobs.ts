@@ -12,6 +12,7 @@ import {
   isStale,
   jobId,
   peer,
+  status,
   unreachedNode,
   estimateSchema,
 } from './common.ts'
@@ -80,7 +81,8 @@ export const jobSchema = z
     allow,
     parent,
     expiresAtMs,
-    controller: peer,
+    controller: peer.openapi({ description: 'The node at which the job was submitted.' }),
+    controlledBy: peer.optional().openapi({ description: 'The node that controls an unfinished job now.' }),
     description: descriptionSchema.optional().openapi({ description: 'Visible only to the owner, like `inputs`.' }),
     sealed: z.string().optional().openapi({
       description:
@@ -99,12 +101,18 @@ export const jobSchema = z
     }),
     inputs: z.array(z.object({ name: z.string(), bytes: z.number(), sha256: z.string() })).optional(),
     state: z.enum(JOB_STATES),
+    status,
     interruption,
     reason: z.string(),
     units: z
       .array(unitSchema)
       .max(NODES_MAX)
       .openapi({ description: 'Empty for an array, whose units belong to its elements.' }),
+    silences: z
+      .array(z.object({ unit: z.int(), sinceMs: z.number(), frozenAtMs: z.number().optional() }))
+      .readonly()
+      .optional()
+      .openapi({ description: 'The awaited units whose nodes do not answer, and when they are frozen at the latest.' }),
     array: z
       .object({
         count: z.int(),
@@ -185,6 +193,7 @@ const jobSummarySchema = z
       .optional()
       .openapi({ description: 'The volumes that an unfinished job names.' }),
     state: z.enum(JOB_STATES),
+    status,
     interruption,
     cancelling: cancelling.openapi({ description: 'Set from the request to cancel until the job has stopped.' }),
     reason: z.string(),

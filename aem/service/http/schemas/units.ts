@@ -36,6 +36,9 @@ export const unitSchema = z
   .object({
     index: z.int(),
     state: z.enum(['waiting', 'starting', 'running', 'exited', 'lost']),
+    status: z.string().max(64).openapi({
+      description: 'What to show to people: `state`, unless the unit is interrupted or has a `health`.',
+    }),
     reason: z.string(),
     node: peer.optional(),
     attempt: z.int().optional(),

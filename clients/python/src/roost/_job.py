@@ -46,6 +46,11 @@ class JobStatus:
     def has_ended(self) -> bool:
         return self.state in _FINAL_STATES
 
+    @property
+    def status(self) -> str:
+        """What `roost ps` shows: `state`, or a text such as `frozen` or `cancelling`."""
+        return str(self.details["status"])
+
 
 def status_from(job: Mapping[str, Any]) -> JobStatus:
     return JobStatus(job["id"], job["name"], job["state"], job["reason"], job.get("exitCode"), job)
@@ -88,7 +93,7 @@ class Job:
         deadline = time.monotonic() + (float("inf") if timeout is None else timeout)
         while not (status := self._poll("ended", min(deadline - time.monotonic(), _WAIT_S_MAX))).has_ended:
             if time.monotonic() >= deadline:
-                raise TimeoutError(f"job {self.id} is still {status.state} after {timeout} s: {status.reason}")
+                raise TimeoutError(f"job {self.id} is still {status.status} after {timeout} s: {status.reason}")
         if status.state != "done" and check:
             message = f"job {self.id} ended as {status.state}: {status.reason}"
             data = {"id": self.id, "state": status.state, "exit_code": status.exit_code}
@@ -149,8 +154,9 @@ class Job:
         """Forwards a local port to a port on the running job's `localhost`."""
         return Tunnel(self._api, f"{self._route}/tunnel", port=port, unit=unit, localPort=local_port)
 
-    def cancel(self) -> None:
-        self._api.post(f"{self._route}/cancel")
+    def cancel(self, *, force: bool = False) -> None:
+        """Asks the job to stop. It is `cancelling` until it has; `force` ends the wait for machines that are down."""
+        self._api.post(f"{self._route}/cancel", force=force or None)
 
     def hold(self) -> None:
         self._api.post(f"{self._route}/hold")

@@ -189,12 +189,7 @@ function jobFindings(jobs: readonly JobSummary[], causes: Causes, nowMs: number)
   // A job that is suspended for a machine's owner waits on purpose too.
   const interrupted = jobs
     .filter(({ interruption }) => interruption !== undefined && interruption !== 'suspended')
-    .map((job) =>
-      findingOf(job, `is ${job.interruption?.replaceAll('-', ' ')}`, [
-        'running',
-        'jobs are frozen, starved or out of contact',
-      ]),
-    )
+    .map((job) => findingOf(job, `is ${job.status}`, ['running', 'jobs are frozen, starved or out of contact']))
   return [...interrupted, ...stuck, ...failed]
 }
 

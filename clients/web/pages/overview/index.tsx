@@ -64,7 +64,17 @@ export function Main(): JSX.Element {
 }
 
 function JobsStat({ list }: { list: JobList | undefined }): JSX.Element {
-  const running = list?.jobs.filter(({ state }) => state === 'running')
+  const { running = [], ...others } = Object.groupBy(
+    list?.jobs.filter(({ state }) => state === 'running') ?? [],
+    ({ status }) => status.replace(/^running, |, .*/, ''),
+  )
+  const stalled = Object.entries(others).map(([status, jobs = []]) => `${formatCount(jobs.length)} ${status}`)
   const waiting = list && `${list.isWhole ? '' : 'At least '}${formatCount(list.jobs.filter(isWaiting).length)} waiting`
-  return <Stat label="Jobs running" value={formatCount(running?.length)} detail={waiting} />
+  return (
+    <Stat
+      label="Jobs running"
+      value={formatCount(list && running.length)}
+      detail={waiting && [waiting, ...stalled].join(', ')}
+    />
+  )
 }

@@ -1,5 +1,14 @@
 import { expect, test } from 'vitest'
-import { findInterruption, stateText, type ObservedJob, type Observer } from '../../../../aem/protocol/index.ts'
+import { describeWait } from '../../../../aem/protocol/controller/patience.ts'
+import {
+  findInterruption,
+  findUnitInterruption,
+  readDescription,
+  type JobView,
+  stateText,
+  type ObservedJob,
+  type Observer,
+} from '../../../../aem/protocol/index.ts'
 
 const UNIT = { index: 0, state: 'running', node: 'a', unitId: 'u', leaseMs: 30_000 }
 const SERVER = { name: 'server', state: 'alive', attributes: {} } as const
@@ -32,4 +41,30 @@ test('a worker knows that its unit is frozen, whatever the log says', () => {
 test('a unit on a machine that its owner has paused is suspended', () => {
   const attributes = { Maintenance: 'paused by its owner' }
   expect(shown({}, { nodeOf: () => ({ ...SERVER, attributes }) })).toBe('suspended')
+})
+
+test('the end of a lease is shown as a bound, and not at all once it has passed', () => {
+  const view = { id: 'job', description: readDescription({ run: 'true' }) } as JobView
+  const reason = describeWait(view, 'server', 0, { type: 'running', frozenMs: 60_000 })
+  const job = { owner: 'ann', reason, units: [UNIT], silences: [{ unit: 0, frozenAtMs: 60_000 }] }
+  const planAt = (wallMs: number): string | undefined =>
+    findInterruption(job, { wallMs, nodeOf: () => SERVER, isFrozen: () => false })?.reason.split('; ')[1]
+  expect(planAt(59_999)).toMatch(/^the job freezes by 1970-01-01.00:01.* at the latest, if it has not already$/)
+  expect(planAt(60_000)).toBe('the job is frozen')
+})
+
+test('each unit has its own interruption', () => {
+  const units = ['a', 'b', 'c'].map((node, index) => ({ ...UNIT, index, node }))
+  const job = { owner: 'ann', reason: 'logged', units, silences: [{ unit: 2, frozenAtMs: 0 }] }
+  const nodeOf: Observer['nodeOf'] = (id) => ({ ...SERVER, state: id === 'a' ? 'alive' : 'dead' })
+  const found = units.map((unit) => findUnitInterruption(job, unit, { wallMs: 1, nodeOf, isFrozen: () => false }))
+  expect(found.map((one) => one?.interruption)).toEqual([undefined, 'out-of-contact', 'frozen'])
+  expect(shown(job, { nodeOf })).toBe('frozen')
+})
+
+test('a request that has yet to take effect is the status, and a cancellation comes first', () => {
+  const suspending = { isOn: true }
+  expect(stateText({ state: 'running', suspending, interruption: 'out-of-contact' })).toBe('suspending, out of contact')
+  expect(stateText({ state: 'suspended', suspending: { isOn: false } })).toBe('resuming')
+  expect(stateText({ state: 'running', suspending, cancelling: {} })).toBe('cancelling')
 })

@@ -1,6 +1,5 @@
 export { JOBS_PATH, JOBS_SHOWN_MAX, runJobAction, shortJobId } from './jobs.ts'
 export { liveUseByJob, type LiveUse, type Share } from './live-use.ts'
-export { useNames, type Names } from './names.ts'
 export { NO_MEMBER, refusalOf, type PageAction } from './permissions.ts'
 export { ArrayBar, StateBadge, toneOf } from './state.tsx'
 export { Elapsed } from './elapsed.tsx'

@@ -1,7 +1,7 @@
 import { isFinal, JOB_ACTIONS, parseElementId } from '../../../../../aem/protocol/index.ts'
 import type { Job, JobSummary } from '../../../../../aem/service/index.ts'
 
-export type PageAction = 'cancel' | 'hold' | 'release' | 'rerun' | 'terminal'
+export type PageAction = 'cancel' | 'force' | 'hold' | 'release' | 'rerun' | 'terminal'
 
 export const NO_MEMBER = 'No member is logged in on this machine.'
 
@@ -12,6 +12,7 @@ export function refusalOf(
   member: { readonly id: string; readonly role?: string | undefined } | undefined,
 ): string | undefined {
   if (member === undefined) return NO_MEMBER
+  if (action === 'force') return refusalOf('cancel', { ...job, cancelling: undefined }, member)
   if (job.owner !== member.id) {
     const isOpenToAdmins = action !== 'rerun' && action !== 'terminal' && JOB_ACTIONS[action].isOpenToAdmins
     if (!isOpenToAdmins) return 'Only the owner of the job can do this.'

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact'
-import { isFinal, type Interruption, type JobState } from '../../../../../aem/protocol/index.ts'
+import type { JobState } from '../../../../../aem/protocol/index.ts'
 import { Badge, StackedBar, type Tone } from '../../../ui/index.ts'
 
 /** In the order of an array's bar, which fills from the left. */
@@ -25,15 +25,14 @@ export function toneOf(state: JobState): Tone {
 
 interface StateBadgeProps {
   readonly state: JobState
-  readonly interruption?: Interruption | undefined
-  readonly cancelling?: object | undefined
+  /** The daemon's word for a job. A group of elements has only a state. */
+  readonly status?: string
 }
 
-export function StateBadge({ state, interruption, cancelling }: StateBadgeProps): JSX.Element {
-  const note = cancelling && !isFinal(state) ? 'cancelling' : interruption?.replaceAll('-', ' ')
+export function StateBadge({ state, status = state }: StateBadgeProps): JSX.Element {
   return (
-    <Badge tone={note ? 'warning' : TONES[state]} dot>
-      {note ?? state}
+    <Badge tone={status === state ? TONES[state] : 'warning'} dot>
+      {status}
     </Badge>
   )
 }

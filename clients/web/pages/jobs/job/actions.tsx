@@ -1,5 +1,6 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
+import { isFinal } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { api, useSession } from '../../../lib/index.ts'
 import { Button, confirm } from '../../../ui/index.ts'
@@ -10,12 +11,19 @@ export function Actions({ job, onTerminal }: { readonly job: Job; readonly onTer
   const { member } = useSession()
   const [isRerunning, setIsRerunning] = useState(false)
   const refusal = (action: PageAction): string | undefined => refusalOf(action, job, member)
-  const send = (action: PageAction): Promise<unknown> => api.post(`/aem/jobs/${job.id}/${action}`, {})
+  const send = (action: PageAction, body = {}): Promise<unknown> => api.post(`/aem/jobs/${job.id}/${action}`, body)
   const cancel = async (): Promise<void> => {
     const message = `${job.array ? 'Every unfinished element' : 'The job'} is stopped. Logs and result files stay available.`
     if (await confirm({ title: `Cancel ${job.name}?`, message, confirmLabel: 'Cancel job', danger: true }))
       await send('cancel')
   }
+  const force = async (): Promise<void> => {
+    const message =
+      'The job ends without waiting for machines that do not answer. If one is only cut off, the job may go on running there, beside the jobs that wait for it.'
+    if (await confirm({ title: `Force ${job.name} to end?`, message, confirmLabel: 'End job now', danger: true }))
+      await send('cancel', { force: true })
+  }
+  const isCancelling = job.cancelling !== undefined && !isFinal(job.state)
   const toggle = job.held ? 'release' : 'hold'
   return (
     <div class="row jobs-actions">
@@ -28,8 +36,12 @@ export function Actions({ job, onTerminal }: { readonly job: Job; readonly onTer
       <Button icon="refresh" disabledReason={refusal('rerun')} onClick={() => setIsRerunning(true)}>
         Rerun
       </Button>
-      <Button icon="close" disabledReason={refusal('cancel')} onClick={cancel}>
-        Cancel
+      <Button
+        icon="close"
+        disabledReason={refusal(isCancelling ? 'force' : 'cancel')}
+        onClick={isCancelling ? force : cancel}
+      >
+        {isCancelling ? 'Force cancel' : 'Cancel'}
       </Button>
       {isRerunning && <RerunDialog job={job} onClose={() => setIsRerunning(false)} />}
     </div>

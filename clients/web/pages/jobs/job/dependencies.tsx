@@ -10,7 +10,7 @@ import { layOut, type Cell, type Layout } from './graph-layout.ts'
 /** The size of a job's box, and the distance between neighbouring cells, in pixels. */
 const [WIDTH, HEIGHT, STEP_X, STEP_Y] = [168, 56, 240, 72]
 
-type GraphJob = Pick<JobSummary, 'id' | 'name' | 'state' | 'after' | 'elements'>
+type GraphJob = Pick<JobSummary, 'id' | 'name' | 'state' | 'status' | 'after' | 'elements'>
 
 interface Graph extends Layout {
   readonly jobs: ReadonlyMap<string, GraphJob>
@@ -21,7 +21,7 @@ interface Graph extends Layout {
 export function Dependencies({ job }: { readonly job: Job }): JSX.Element | null {
   const id = submittedIdOf(job.id)
   const last = useRef<Graph | undefined>(undefined)
-  const query = useQuery(`graph ${id} ${job.state}`, {
+  const query = useQuery(`graph ${id} ${job.status}`, {
     load: async (signal) => (last.current = await loadGraph(id, last.current, signal)),
     keepPrevious: true,
   })
@@ -66,7 +66,7 @@ async function fetchJob(id: string, signal: AbortSignal): Promise<GraphJob | und
   const job = await api
     .get<Job>(`/aem/jobs/${encodeURIComponent(id)}`, { signal })
     .catch(() => void signal.throwIfAborted())
-  return job && { id, name: job.name, state: job.state, after: job.description?.after }
+  return job && { id, name: job.name, state: job.state, status: job.status, after: job.description?.after }
 }
 
 function GraphView({
@@ -114,7 +114,7 @@ function GraphView({
             })}
         </svg>
         {[...cells].map(([id, { column, row }]) => {
-          const { state, elements } = jobs.get(id) ?? {}
+          const { state, status, elements } = jobs.get(id) ?? {}
           const awaited = edges.filter(({ to }) => to === id).map(({ from, on }) => `${nameOf(from)} (${on})`)
           return (
             <a
@@ -132,7 +132,7 @@ function GraphView({
             >
               <strong class="truncate">{nameOf(id)}</strong>
               <div class="jobs-progress small">
-                <span>{state ?? 'unavailable'}</span>
+                <span>{status ?? 'unavailable'}</span>
                 {elements && <ArrayBar counts={elements} />}
               </div>
               {awaited.length > 0 && <span class="sr-only">after {awaited.join(', ')}</span>}

@@ -2,14 +2,14 @@ import type { JSX } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { commandText, cpuMsOf, scriptOf } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
-import { formatBytes, formatDuration, formatTime, href, plural } from '../../../lib/index.ts'
+import { formatBytes, formatDuration, formatTime, href, plural, type Roster } from '../../../lib/index.ts'
 import { Card, CopyButton, Facts, Table, type Column } from '../../../ui/index.ts'
-import { Elapsed, type Names } from '../common/index.ts'
+import { Elapsed } from '../common/index.ts'
 import { Source } from './source.tsx'
 
 interface Props {
   readonly job: Job
-  readonly names: Names
+  readonly names: Roster
 }
 
 export function Details({ job, names }: Props): JSX.Element {
@@ -95,7 +95,7 @@ export function Units({ job, names }: Props): JSX.Element | null {
         header: 'Machine',
         cell: ({ node }) => (node ? <a href={href(['machines', node])}>{names.node(node)}</a> : '–'),
       },
-      { id: 'status', header: 'Status', grow: 2, cell: ({ reason, state }) => names.inText(reason) || state },
+      { id: 'status', header: 'Status', grow: 2, cell: ({ reason, status }) => names.inText(reason) || status },
       { id: 'time', header: 'Run time', align: 'right', optional: true, cell: (unit) => <Elapsed period={unit} /> },
       {
         id: 'cpu',

@@ -62,7 +62,7 @@ export function OneElement({
         <TextField label="Element" type="number" placeholder={first} value={text} onChange={setText} />
         {query.data && (
           <>
-            <StateBadge state={query.data.state} interruption={query.data.interruption} />
+            <StateBadge state={query.data.state} status={query.data.status} />
             <Button small href={href(['jobs', elementId])}>
               Open element
             </Button>

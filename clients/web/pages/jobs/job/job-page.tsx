@@ -2,9 +2,9 @@ import type { JSX } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { isFinal, parseElementId, submittedIdOf } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
-import { api, href, sentence, useParam, useQuery, useSession, type Query } from '../../../lib/index.ts'
+import { api, href, sentence, useParam, useQuery, useSession, type Query, useRoster } from '../../../lib/index.ts'
 import { Button, Card, Empty, Loaded, Notice, Page, Tabs } from '../../../ui/index.ts'
-import { shortJobId, StateBadge, SubmitWarnings, useNames } from '../common/index.ts'
+import { shortJobId, StateBadge, SubmitWarnings } from '../common/index.ts'
 import { Logs, StderrTail } from '../logs/index.ts'
 import { Actions } from './actions.tsx'
 import { Charts } from './charts.tsx'
@@ -55,7 +55,7 @@ export function JobPage({ name }: { readonly name: string }): JSX.Element {
 }
 
 function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job> }): JSX.Element {
-  const names = useNames()
+  const names = useRoster()
   const isOwn = useSession().member?.id === job.owner
   const [chosen, setTab] = useParam('tab', 'overview')
   const [hasTerminal, setHasTerminal] = useState(false)
@@ -106,8 +106,8 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
       crumbs={
         element === undefined ? CRUMBS : [...CRUMBS, { label: name, href: href(['jobs', submittedIdOf(job.id)]) }]
       }
-      badge={<StateBadge state={job.state} interruption={job.interruption} cancelling={job.cancelling} />}
-      description={sentence(names.pauseOf(job) ?? names.inText(job.reason))}
+      badge={<StateBadge state={job.state} status={job.status} />}
+      description={sentence(names.inText(job.reason))}
       actions={<Actions job={job} onTerminal={() => setHasTerminal(true)} />}
     >
       {hasTerminal && <JobTerminal job={job} names={names} onClose={() => setHasTerminal(false)} />}

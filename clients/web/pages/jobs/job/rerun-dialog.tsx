@@ -37,7 +37,7 @@ export function RerunDialog({ job, onClose }: { readonly job: Job; readonly onCl
   return (
     <FormDialog title={`Rerun ${job.name}`} submitLabel="Rerun" onSubmit={submit} onClose={onClose} wide>
       <p class="muted">
-        This submits a new job with the original files.{!isFinal(job.state) && ` The original is still ${job.state}.`}
+        This submits a new job with the original files.{!isFinal(job.state) && ` The original is still ${job.status}.`}
       </p>
       {failedCount > 0 && (
         <Checkbox

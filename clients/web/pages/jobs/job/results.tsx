@@ -3,7 +3,8 @@ import { useMemo } from 'preact/hooks'
 import type { ListedFile, ResultsReply } from '../../../../../aem/commands/results/index.ts'
 import { isFinal, parseUnitId } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
-import { api, formatBytes, plural, useParam, useQuery, withQuery } from '../../../lib/index.ts'
+import { listText } from '../../../../../overlay/index.ts'
+import { api, formatBytes, plural, useParam, useQuery, useRoster, withQuery } from '../../../lib/index.ts'
 import {
   Button,
   Card,
@@ -56,10 +57,10 @@ const COLUMNS: Column<ListedFile>[] = [
   },
 ]
 
-export function Results({ job: { id, state } }: { readonly job: Job }): JSX.Element {
+export function Results({ job: { id, state, status } }: { readonly job: Job }): JSX.Element {
   const [search, setSearch] = useParam('file')
   const [previewed, setPreviewed] = useParam('preview')
-  const query = useQuery(`results ${id} ${state}`, {
+  const query = useQuery(`results ${id} ${status}`, {
     load: (signal) => runJobAction<ResultsReply>('results', { id }, signal),
     everyMs: isFinal(state) ? 0 : 10_000,
     keepPrevious: true,
@@ -72,9 +73,7 @@ export function Results({ job: { id, state } }: { readonly job: Job }): JSX.Elem
   const empty = search ? (
     <Empty icon="search" title="No files match" />
   ) : (
-    <Empty icon="file" title="No result files">
-      Files that the job writes in its working directory appear here.
-    </Empty>
+    <NoFiles unlisted={query.data?.unlisted ?? []} onRetry={query.refresh} />
   )
   return (
     <Loaded query={query}>
@@ -107,6 +106,28 @@ export function Results({ job: { id, state } }: { readonly job: Job }): JSX.Elem
         </div>
       )}
     </Loaded>
+  )
+}
+
+/** Says that there are no files only if every machine that may have some has answered. */
+function NoFiles({
+  unlisted,
+  onRetry,
+}: Pick<ResultsReply, 'unlisted'> & { readonly onRetry: () => void }): JSX.Element {
+  const names = useRoster()
+  if (unlisted.length === 0)
+    return (
+      <Empty icon="file" title="No result files">
+        Files that the job writes in its working directory appear here.
+      </Empty>
+    )
+  const unreachable = unlisted.filter(({ isUnreachable }) => isUnreachable).map(({ node }) => names.node(node))
+  const title =
+    unreachable.length > 0 ? `${listText(unreachable)} could not be reached` : 'The results could not be listed'
+  return (
+    <Empty icon="file" title={title} action={<Button onClick={onRetry}>Try again</Button>}>
+      The job may have written files that are not shown.
+    </Empty>
   )
 }
 

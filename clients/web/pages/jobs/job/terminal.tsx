@@ -2,7 +2,7 @@ import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { Button, Card, IconButton, Notice, Select } from '../../../ui/index.ts'
-import type { Names } from '../common/index.ts'
+import type { Roster } from '../../../lib/index.ts'
 import { runShell } from './shell-session.ts'
 
 /** Each terminal holds one of the six connections that all tabs share. With none left, the console would hang. */
@@ -10,7 +10,7 @@ const TERMINALS_COUNT_MAX = 4
 
 interface Props {
   readonly job: Job
-  readonly names: Names
+  readonly names: Roster
   readonly onClose: () => void
 }
 

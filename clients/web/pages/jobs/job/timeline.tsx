@@ -2,9 +2,9 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { cpuMsOf, eventText, type EventFormat } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
-import { formatBytes, formatDuration, formatTime, plural, useNow } from '../../../lib/index.ts'
+import { formatBytes, formatDuration, formatTime, plural, useNow, type Roster } from '../../../lib/index.ts'
 import { Button, Card } from '../../../ui/index.ts'
-import { shortJobId, toneOf, type Names } from '../common/index.ts'
+import { shortJobId, toneOf } from '../common/index.ts'
 import type { History } from './history.tsx'
 import { periodsOf } from './periods.ts'
 
@@ -13,7 +13,7 @@ const NAMED_COUNT_MAX = 4
 
 interface Props extends History {
   readonly job: Job
-  readonly names: Names
+  readonly names: Roster
 }
 
 export function Timeline(props: Props): JSX.Element {

@@ -1,17 +1,18 @@
 import type { JSX } from 'preact'
 import { describeEstimate, isFinal } from '../../../../../aem/protocol/index.ts'
 import type { Job, Why } from '../../../../../aem/service/index.ts'
-import { api, href, plural, sentence, useQuery } from '../../../lib/index.ts'
+import { api, href, plural, sentence, useQuery, type Roster } from '../../../lib/index.ts'
 import { Card, Loaded } from '../../../ui/index.ts'
-import { type Names } from '../common/index.ts'
 
 /** The most machines that are named for one reason. */
 const NAMED_COUNT_MAX = 5
 
 /** Shows what `roost why` prints, while the job or some of its elements wait. */
-export function WhyItWaits({ job, names }: { readonly job: Job; readonly names: Names }): JSX.Element | null {
+export function WhyItWaits({ job, names }: { readonly job: Job; readonly names: Roster }): JSX.Element | null {
   const isWaiting =
-    !isFinal(job.state) && (job.state !== 'running' || job.array?.groups.some(({ state }) => state === 'queued'))
+    !isFinal(job.state) &&
+    !job.cancelling &&
+    (job.state !== 'running' || job.array?.groups.some(({ state }) => state === 'queued'))
   const query = useQuery(isWaiting && job.description ? `why ${job.id} ${job.state}` : undefined, {
     load: (signal) => api.get<Why>(`/aem/jobs/${job.id}/why`, { signal }),
     keepPrevious: true,

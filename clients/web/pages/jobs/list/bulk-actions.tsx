@@ -11,7 +11,7 @@ const REQUESTS_COUNT_MAX = 3
 const ACTIONS = [
   { action: 'hold', verb: 'Hold', past: 'Held', icon: 'pause' },
   { action: 'release', verb: 'Release', past: 'Released', icon: 'play' },
-  { action: 'cancel', verb: 'Cancel', past: 'Cancelled', icon: 'close' },
+  { action: 'cancel', verb: 'Cancel', past: 'Cancelling', icon: 'close' },
 ] as const
 
 /** Applies an action to those of the selected jobs that allow it, and reports the others. */

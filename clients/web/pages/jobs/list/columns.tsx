@@ -1,13 +1,13 @@
 import type { JSX } from 'preact'
 import { describeEstimate, isFinal, JOB_STATES } from '../../../../../aem/protocol/index.ts'
 import type { JobSummary } from '../../../../../aem/service/index.ts'
-import { formatCount, UNKNOWN } from '../../../lib/index.ts'
+import { formatCount, UNKNOWN, type Roster } from '../../../lib/index.ts'
 import { Time, type Column } from '../../../ui/index.ts'
 import { formatAmount } from '../../machines/usage.ts'
-import { ArrayBar, Elapsed, shortJobId, StateBadge, type LiveUse, type Names } from '../common/index.ts'
+import { ArrayBar, Elapsed, shortJobId, StateBadge, type LiveUse } from '../common/index.ts'
 
 /** Returns the list's columns. A narrow list has none for details, so a running array's bar replaces its state. */
-export function jobColumns(names: Names, isNarrow: boolean, uses: ReadonlyMap<string, LiveUse>): Column<JobSummary>[] {
+export function jobColumns(names: Roster, isNarrow: boolean, uses: ReadonlyMap<string, LiveUse>): Column<JobSummary>[] {
   const ownerOf = ({ owner }: JobSummary): string => names.member(owner)
   const useOf = ({ id, state }: JobSummary): LiveUse | undefined => (state === 'running' ? uses.get(id) : undefined)
   return [
@@ -22,14 +22,14 @@ export function jobColumns(names: Names, isNarrow: boolean, uses: ReadonlyMap<st
     {
       id: 'state',
       header: 'State',
-      width: 116,
-      cell: ({ state, interruption, cancelling, elements }) =>
-        isNarrow && elements && !interruption && !cancelling && state === 'running' ? (
+      width: isNarrow ? 116 : 188,
+      cell: ({ state, status, elements }) =>
+        isNarrow && elements && status === 'running' ? (
           <div class="jobs-progress">
             <ArrayBar counts={elements} />
           </div>
         ) : (
-          <StateBadge state={state} interruption={interruption} cancelling={cancelling} />
+          <StateBadge state={state} status={status} />
         ),
       sort: ({ state }) => JOB_STATES.indexOf(state),
     },
@@ -93,8 +93,8 @@ function resourceColumn(
 }
 
 function statusOf(
-  { elements, state, reason, nodes = [], unitsCount, estimate }: JobSummary,
-  names: Names,
+  { elements, status, reason, nodes = [], unitsCount, estimate }: JobSummary,
+  names: Roster,
 ): JSX.Element {
   if (elements) {
     const sum = (states: readonly JobSummary['state'][]): string =>
@@ -108,8 +108,7 @@ function statusOf(
       </div>
     )
   }
-  const isRoutine =
-    nodes.length > 0 && (state === 'done' || (state === 'running' && !/suspended|paused|cancel|lost/.test(reason)))
+  const isRoutine = nodes.length > 0 && (status === 'done' || (status === 'running' && !/restarting|lost/.test(reason)))
   const others = unitsCount > nodes.length ? ` and ${unitsCount - nodes.length} more` : ''
   const text = isRoutine ? `on ${nodes.map(names.node).join(', ')}${others}` : names.inText(reason)
   const start = estimate && describeEstimate(estimate, Date.now())

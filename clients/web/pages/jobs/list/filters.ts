@@ -1,6 +1,6 @@
 import type { JobState } from '../../../../../aem/protocol/index.ts'
 import type { JobSummary } from '../../../../../aem/service/index.ts'
-import type { Names } from '../common/index.ts'
+import type { Roster } from '../../../lib/index.ts'
 
 const WAITING: readonly JobState[] = ['submitted', 'queued', 'held']
 const RUNNING: readonly JobState[] = ['matched', 'staging-in', 'running', 'suspended', 'staging-out']
@@ -38,7 +38,7 @@ export function inStates(jobs: readonly JobSummary[], states: StateFilter['state
 export function searchJobs(
   jobs: readonly JobSummary[],
   search: string,
-  names: Pick<Names, 'member' | 'node'>,
+  names: Pick<Roster, 'member' | 'node'>,
 ): readonly JobSummary[] {
   const words = search.toLowerCase().match(/\S+/g)
   if (!words) return jobs

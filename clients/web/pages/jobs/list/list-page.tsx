@@ -15,6 +15,8 @@ import {
   useSession,
   useStore,
   type Query,
+  useRoster,
+  type Roster,
 } from '../../../lib/index.ts'
 import {
   Button,
@@ -29,15 +31,7 @@ import {
   Tabs,
   Unanswered,
 } from '../../../ui/index.ts'
-import {
-  JOBS_PATH,
-  JOBS_SHOWN_MAX,
-  liveUseByJob,
-  NO_MEMBER,
-  shortJobId,
-  useNames,
-  type Names,
-} from '../common/index.ts'
+import { JOBS_PATH, JOBS_SHOWN_MAX, liveUseByJob, NO_MEMBER, shortJobId } from '../common/index.ts'
 import { BulkActions } from './bulk-actions.tsx'
 import { jobColumns } from './columns.tsx'
 import { inStates, searchJobs, STATE_FILTERS, stateFilterOf, type StateFilter } from './filters.ts'
@@ -46,7 +40,7 @@ const PERIODS = [{ value: '', label: 'Any time' }, ...RECENT_PERIODS]
 
 export function ListPage(): JSX.Element {
   const { member } = useSession()
-  const names = useNames()
+  const names = useRoster()
   const [search, setSearch] = useParam('q')
   const [state, setState] = useParam('state')
   const [user, setUser] = useParam('user')
@@ -164,7 +158,7 @@ function Gaps({
   names,
 }: {
   readonly list: JobList
-  readonly names: Names
+  readonly names: Roster
 }): JSX.Element {
   const logs = unreached.filter(({ code }) => code === 'GROUP_UNREACHABLE')
   return (

@@ -2,9 +2,9 @@ import type { JSX } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { OUTPUT_STREAMS, type Attempt, type OutputStream } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
-import { formatBytes, sentence, useParam, useQuery } from '../../../lib/index.ts'
+import { formatBytes, sentence, useParam, useQuery, type Roster } from '../../../lib/index.ts'
 import { Badge, Button, Card, download, Empty, ErrorNotice, Select, toast, type Requester } from '../../../ui/index.ts'
-import { shortJobId, type Names } from '../common/index.ts'
+import { shortJobId } from '../common/index.ts'
 import { viewOf } from './line-view.tsx'
 import type { Line } from './log-buffer.ts'
 import { firstKeptOffset, LogReader } from './log-reader.ts'
@@ -15,7 +15,7 @@ const TITLES = { stdout: 'Standard output', stderr: 'Standard error' } as const
 interface LogsProps {
   readonly job: Job
   readonly attempts: readonly Attempt[]
-  readonly names: Names
+  readonly names: Roster
 }
 
 /** Shows both streams of one unit in one attempt. */

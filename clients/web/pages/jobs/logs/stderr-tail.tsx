@@ -2,9 +2,8 @@ import type { JSX } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { elementIdOf } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
-import { href, useQuery } from '../../../lib/index.ts'
+import { href, useQuery, type Roster } from '../../../lib/index.ts'
 import { Button, Card, Loaded, Notice } from '../../../ui/index.ts'
-import type { Names } from '../common/index.ts'
 import { failedUnitOf, hasFailed, lastLines } from './failure.ts'
 import { viewOf } from './line-view.tsx'
 import type { Line } from './log-buffer.ts'
@@ -14,7 +13,7 @@ const TITLE = 'End of standard error'
 
 interface Props {
   readonly job: Job
-  readonly names: Names
+  readonly names: Roster
 }
 
 /** Shows the last lines that a failed job wrote to stderr. For an array, it shows those of its first failed element. */
