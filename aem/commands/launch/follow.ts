@@ -98,10 +98,12 @@ function whenAborted(signal: AbortSignal, action: () => Promise<void>): void {
   else signal.addEventListener('abort', () => void action(), { once: true })
 }
 
+/** Returns whether the job's controller has the request, so that the job's end is worth waiting for. */
 async function cancel(context: CommandContext, id: string, reason: string): Promise<boolean> {
   try {
-    await sendJobAction(context, 'cancel', { id, reason }, { signal: NEVER })
-    return true
+    const { isStale } = await sendJobAction(context, 'cancel', { id, reason }, { signal: NEVER })
+    if (isStale) context.output.progress(`this machine keeps the request until job ${id} has a controller again`)
+    return !isStale
   } catch (thrown) {
     const error = asRoostError(thrown)
     context.output.progress(`job ${id} was not cancelled: ${error.message}; try \`roost cancel ${id}\``, 'warning')

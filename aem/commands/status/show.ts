@@ -57,7 +57,7 @@ export async function show(
 async function fetchDetails(context: CommandContext, name: string): Promise<JobDetails> {
   const job = await showJob(context, name)
   // An array has too many events to show here; `roost job events` prints them.
-  const events = job.array ? [] : await allEvents(context, job.id)
+  const events = job.array ? [] : (await allEvents(context, job.id)).filter(isShown)
   // A matched job may still be waiting on one of its nodes.
   const why =
     job.state === 'matched' && job.description
@@ -103,6 +103,7 @@ async function append(context: CommandContext, name: string): Promise<void> {
   for (const line of summaryLines(job, names)) output.line(line)
   output.line('')
   for await (const event of jobEvents(context, job.id, { from: 1, follow: true })) {
+    if (!isShown(event)) continue
     const { time: at, event: type, detail } = eventRow(event, job.submittedAtMs, names)
     output.line(`${at.padStart(10)}  ${type.padEnd(12)}  ${printableLine(detail)}`)
   }
@@ -173,6 +174,11 @@ function attemptRow({ attempt, atMs, outcome, reason, units }: Attempt, submitte
     nodes: units.map(({ node }) => names.node(node)).join(' '),
     detail: inLocalTime(detail),
   }
+}
+
+/** An empty batch stands for an entry of the log that does not concern clients. */
+function isShown(event: JobEvent): boolean {
+  return event.type !== 'elements' || event.events.length > 0
 }
 
 function eventRow(

@@ -217,9 +217,10 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     await this.#openHost().endUnitsOf(removed, OWNER_REMOVED)
   }
 
-  /** Ends these jobs' local units at once, so that they start again elsewhere. */
+  /** Ends the local units of these jobs, elements or arrays at once. Unless they are cancelled, they start again elsewhere. */
   async evictUnitsOf(jobs: ReadonlySet<JobId>, reason: string): Promise<void> {
-    await this.#openHost().endUnitsOf((_owner, jobId) => (jobId && jobs.has(jobId) ? 0 : undefined), EVICTED + reason)
+    const isChosen = (jobId: JobId): boolean => jobs.has(jobId) || jobs.has(submittedIdOf(jobId))
+    await this.#openHost().endUnitsOf((_owner, jobId) => (jobId && isChosen(jobId) ? 0 : undefined), EVICTED + reason)
   }
 
   /** Suspends, resumes or moves local units after a change in `WorkerPorts.lending`. */
@@ -297,6 +298,12 @@ export class JobAgent implements Service<JobRequest, JobReply> {
   /** Returns the existing job with this submission's id or idempotency key, including archived jobs. */
   submitted(verified: VerifiedSubmission): Promise<JobView | undefined> {
     return this.#intake!.submitted(verified)
+  }
+
+  /** Returns the interim job with this submission's idempotency key. The replicated log does not know that key yet. */
+  async keyedInterim(verified: VerifiedSubmission): Promise<JobView | undefined> {
+    const { interim } = this.#controllers
+    return interim?.isReady ? interim.controller.jobs.keyed(verified) : undefined
   }
 
   /**

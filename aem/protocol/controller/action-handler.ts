@@ -195,7 +195,7 @@ export class ActionHandler {
     const goal = isOn ? 'suspended' : 'resumed'
     throw new RoostError('PEER_UNREACHABLE', `the job is not ${goal} yet: ${nodes.join(', ')} has not confirmed it`, {
       certain: false,
-      hint: 'the request is recorded, and takes effect when the machine accepts it; `roost ps` shows when it has',
+      hint: 'the request is recorded, and takes effect when the machine accepts it, unless the job has restarted elsewhere by then; see `roost ps`',
     })
   }
 

@@ -68,12 +68,15 @@ export class JobActions {
   /** Returns the updated job, with its description only if its owner signed. */
   async perform(prefix: string, request: ActionRequest, call: ApiRequest): Promise<Job> {
     const attempt = { wasTriedHere: false }
+    const mayKeep = request.action === 'cancel' && call.caller.via !== 'peer'
+    const isLeaderless = mayKeep && (await this.#dependencies.stale.lacksQuorum(prefix))
+    const keptAtOnce = isLeaderless && (await this.#keep(prefix, request.statement, attempt))
+    if (keptAtOnce) return keptAtOnce
     try {
       return await this.#atController(prefix, request, call, attempt)
     } catch (thrown) {
       const isOutage = indicatesLeaderChange(thrown) || asRoostError(thrown).code === 'GROUP_UNREACHABLE'
-      const mayKeep = isOutage && request.action === 'cancel' && call.caller.via !== 'peer'
-      const kept = mayKeep && (await this.#keep(prefix, request.statement, attempt))
+      const kept = isOutage && mayKeep && (await this.#keep(prefix, request.statement, attempt))
       if (!kept) throw thrown
       return kept
     }
@@ -141,9 +144,17 @@ export class JobActions {
     if (!logged) return undefined
     const checked = check(decodeStatement(statement), signedNameOf('cancel'), { fresh: !wasTriedHere })
     if (!ownsJobsOf(checked, logged.owner) || readActionBody(checked.body).jobId !== logged.id) return undefined
-    if (!isFinal(logged.state)) await cancellations.keep(logged.id, statement)
+    if (!isFinal(logged.state)) {
+      await cancellations.keep(logged.id, statement)
+      await this.#stopHere(logged.id)
+    }
     const view = (await stale.withoutController(logged.id)) ?? logged
     return { ...ownJob(view), ...stale.interruptionOf(view), isStale: true }
+  }
+
+  /** Stops a job's units on this node. They count as evicted, so that the job does not fail before it is cancelled. */
+  #stopHere(id: JobId): Promise<void> {
+    return this.#dependencies.agent.evictUnitsOf(new Set([id]), 'its owner has cancelled the job')
   }
 
   /** Hands the kept cancellations to the controllers that have returned. */
@@ -159,7 +170,11 @@ export class JobActions {
       if (agent.view(submittedId)) await agent.perform('cancel', id, decodeStatement(statement), { wasKept: true })
       return true
     }
-    if (await stale.withoutController(id)) return false
+    if (await stale.withoutController(id)) {
+      // A range of an array goes on starting elements for as long as its lease lasts.
+      await this.#stopHere(id)
+      return false
+    }
     const signal = AbortSignal.timeout(DELIVERY_MS)
     await this.#forward(id, { action: 'cancel', statement, wasKept: true }, { signal }).catch((thrown: unknown) => {
       const isForgotten = asRoostError(thrown).code === 'JOB_NOT_FOUND' && logGroups.ids(submittedId).length === 0

@@ -88,6 +88,15 @@ export class StaleJobs {
     return { ...found, staleReason: describeOutage(stored, units[0]?.status.order.controller, this.#dependencies) }
   }
 
+  /** Returns whether this node has a job's log, and knows that too few of its voters are up. It asks no other node. */
+  async lacksQuorum(text: string): Promise<boolean> {
+    const { agent, logGroups } = this.#dependencies
+    const { submitted } = splitElement(text)
+    if (agent.view(submitted)) return false
+    const stored = (await logGroups.stored()).find(({ log }) => log.log(submitted, 1, 1).length > 0)
+    return stored !== undefined && !this.#mayHaveController(stored)
+  }
+
   /** Returns a job from this node's replica of its log, if no controller answers for it. */
   async withoutController(text: string): Promise<JobView | undefined> {
     // Without a replica, the caller's own search says more about the outage.

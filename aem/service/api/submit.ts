@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { GridFiles } from '../../../overlay/contract/index.ts'
-import { asRoostError, BoundedMap, BoundedSet, RoostError, type Audit, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, BoundedSet, RoostError, type Audit, type PeerId } from '../../../overlay/index.ts'
 import {
   attributeWarnings,
   jobIdOf,
@@ -10,7 +10,6 @@ import {
   SUBMIT_ACTION,
   VerifiedSubmission,
   volumesOf,
-  type JobId,
   type JobView,
   type JobDescription,
   type SealCipher,
@@ -43,8 +42,6 @@ type Dependencies = SubmitDependencies & {
 export class SubmitApi {
   readonly #dependencies: Dependencies
   readonly #offered = new BoundedSet<string>(OFFERED_COUNT_MAX)
-  /** The jobs that were accepted without a quorum, by owner and key. The log knows their keys only once they are in it. */
-  readonly #interimByKey = new BoundedMap<string, JobId>(OFFERED_COUNT_MAX)
 
   readonly #reminders: ExpiryReminders
 
@@ -102,12 +99,9 @@ export class SubmitApi {
         requireSameJob({ ...(await sealed.open(job.id, call)), id: job.id }, body, crypto)
       return submitted(job)
     }
-    const ownedKey = whole.key === undefined ? undefined : `${verified.owner} ${whole.key}`
-    const interimTwin = (): JobView | undefined => {
-      const id = ownedKey && this.#interimByKey.get(ownedKey)
-      return id ? agent.view(id) : undefined
-    }
-    const mayHaveKey = ownedKey !== undefined && !isNewKey
+    const interimTwin = async (): Promise<JobView | undefined> =>
+      whole.key === undefined ? undefined : agent.keyedInterim(verified)
+    const mayHaveKey = whole.key !== undefined && !isNewKey
     const late = AbortSignal.timeout(LEADER_WAIT_MS_MAX)
     let keepers: readonly PeerId[] | undefined
     for (;;) {
@@ -116,17 +110,17 @@ export class SubmitApi {
         // Only the log's leader can tell whether it has a key, a singleton's predecessor, or this job from an earlier try.
         const { description } = verified.submission
         const mayBeInterim = !mayHaveKey && !description.singleton && !wasOffered && !logGroups.view(jobId)
-        const route = interimTwin() ? undefined : await logGroups.routeSubmission({ mayBeInterim })
+        const earlier = await interimTwin()
+        if (earlier) return compared(earlier)
+        const { leader, isInterim } = await logGroups.routeSubmission({ mayBeInterim })
         // The first try may have been accepted during the wait for a route.
-        const twin = interimTwin()
-        if (twin) return compared(twin)
-        const { leader, isInterim } = route!
+        const meanwhile = await interimTwin()
+        if (meanwhile) return compared(meanwhile)
         if (leader === self && !isInterim) this.#dependencies.earlySearch?.start(description)
         const shared =
           keys.jobKey && verified.submission.isSealed
             ? verified.withWraps(await agent.keys.share(verified, keys.jobKey, logGroups.replicasOf(self)))
             : verified
-        if (isInterim && ownedKey) this.#interimByKey.set(ownedKey, jobId)
         if (isInterim)
           return { ...(await submitted(await submitJob(form, shared, this.#dependencies, { isInterim }))), isInterim }
         this.#offered.add(jobId)

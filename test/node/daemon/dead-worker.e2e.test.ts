@@ -21,6 +21,9 @@ test('cancel and rerun work while the only other machine is down', { timeout: 30
     const { state, copies } = await home.json('show', id)
     return state === 'running' && copies === 2
   })
+  const { id: local } = await home.json('run', '--detach', '--where', 'Name == "n1"', 'sleep 600')
+  const runsHere = async (): Promise<boolean> => (await home.run('node', 'jobs')).stdout.includes(local.slice(0, 8))
+  await until('the other job runs on n1', async () => (await home.json('show', local)).state === 'running')
   await worker!.machine.kill(worker!.daemon, 'SIGKILL')
   await until('the job has no controller', async () => (await home.json('show', id)).isStale === true)
 
@@ -28,12 +31,16 @@ test('cancel and rerun work while the only other machine is down', { timeout: 30
     status: 0,
     stdout: expect.stringContaining('keeps the request'),
   })
+  expect(await runsHere()).toBe(true)
+  await home.json('cancel', local)
+  await until('the job on n1 has stopped', async () => !(await runsHere()), 30_000)
   await home.kill(submitter!.daemon, 'SIGKILL')
   await home.up()
   expect(await home.json('show', id)).toMatchObject({ state: 'running', cancelling: {}, isStale: true })
   expect(await home.run('rerun', id)).toMatchObject({ status: 0, stdout: 'again\n' })
 
   await worker!.machine.up()
-  await until('the job is cancelled', async () => (await home.json('show', id)).state === 'cancelled', 120_000)
+  for (const job of [id, local])
+    await until('the job is cancelled', async () => (await home.json('show', job)).state === 'cancelled', 120_000)
   await until('the request is gone', () => readdirSync(join(home.dataDir, 'plugins/aem/cancellations')).length === 0)
 })

@@ -26,9 +26,13 @@ function perform(action: JobAction, code: ErrorCode, nextController: string | un
   }
   const remoteJobs = { ask: (_: string, path: string) => Promise.reject(new RoostError('CONFLICT', `asked ${path}`)) }
   const resolver = { resolve: async () => ({ id, controller }) }
-  return new JobActions({ agent, remoteJobs, resolver } as never).perform(id, { action, statement }, {
-    caller: { via: 'socket' },
-  } as never)
+  return new JobActions({ agent, remoteJobs, resolver, stale: { lacksQuorum: async () => false } } as never).perform(
+    id,
+    { action, statement },
+    {
+      caller: { via: 'socket' },
+    } as never,
+  )
 }
 
 test.each([

@@ -144,7 +144,7 @@ test('without a quorum, only a new key is accepted, and its repeat returns that 
   const body = { ...check().body, key: 'k' }
   const views = new Map<string, object>()
   const agent = {
-    view: (id: string) => views.get(id),
+    keyedInterim: async () => views.values().next().value,
     submitted: async () => undefined,
     async submit({ statement }: VerifiedSubmission) {
       const id = jobIdOf(statement, crypto)

@@ -4,7 +4,7 @@ import { JOB_ACTIONS, type JobAction } from '../../../../aem/protocol/index.ts'
 import { jobRoutes, type JobApp } from '../../../../aem/service/routes/app.ts'
 
 test.each(Object.keys(JOB_ACTIONS) as JobAction[])('the typed client reaches the route of %s', async (action) => {
-  const jobs = { perform: async (name: JobAction, id: string) => ({ name, id }) }
+  const jobs = { perform: async (id: string, { action: name }: { action: JobAction }) => ({ name, id }) }
   const app = jobRoutes({ jobs } as never)
   const fetch = (url: string | URL | Request, init?: RequestInit) => app.request(url, init, { caller: { via: 'user' } })
   const response = await hc<JobApp>('http://roost', { fetch }).jobs[':id'][action].$post({ param: { id: 'AB' } })

@@ -25,7 +25,8 @@ export function WithHistory({
       for await (const event of api.lines<JobEvent>(`/aem/jobs/${job.id}/events`, { query: { from }, signal }))
         if (event.number === events.length + 1) events.push(event)
     }
-    return { events: [...events], attempts: attemptsOf(events) }
+    const shown = events.filter((event) => event.type !== 'elements' || event.events.length > 0)
+    return { events: shown, attempts: attemptsOf(events) }
   }
   return (
     <Loaded query={useQuery(`events ${job.id} ${job.lastNumber}`, { load, keepPrevious: true })}>{children}</Loaded>
