@@ -90,6 +90,7 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
         `limits dn.exact="${group('limited')}" size=50`,
         `access to dn.exact="${user('hidden')}" by * none`,
         `access to dn.exact="${group('secret')}" attrs=member by * none`,
+        `access to dn.exact="${group('covert')}" attrs=memberUid by * none`,
         'access to * by users read by anonymous auth',
       ].join('\n'),
       ldif: [
@@ -118,6 +119,8 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
         ofNames('partly', [user('asmith'), user('hidden')]),
         ofNames('secret', [user('bjones')]),
         ofNames('around', [user('asmith'), group('secret')]),
+        posix('covert', 'bjones'),
+        ofNames('beyond', [user('asmith'), group('nobody'), group('covert')]),
         ofNames('ranged', [user('asmith')], `member;range=0-0: ${user('user1')}`),
       ].join(''),
     })
@@ -190,6 +193,7 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
     ['a missing group', { groups: { kept: group('gone') } }, 'does not exist'],
     ['an unreadable user', { groups: { kept: group('partly') } }, `cannot be read: ${user('hidden')}`],
     ['a nested group with unreadable members', { groups: { kept: group('around') } }, `read: ${group('secret')}`],
+    ['a nested POSIX group with unreadable members', { groups: { kept: group('beyond') } }, `read: ${group('covert')}`],
     [
       'an anonymous search that sees nothing',
       { 'bind-dn': undefined, 'password-file': undefined },

@@ -22,6 +22,12 @@ const LOOKUPS_COUNT_MAX = 1_000
 const BATCH_COUNT_MAX = 100
 /** How many searches run at once. Each is a process and a connection. */
 const SEARCHES_COUNT_MAX = 4
+/** The attribute in which each class of group lists its members. */
+const MEMBER_ATTRIBUTES = [
+  [/^group(OfNames|OfMembers)?$/i, 'member'],
+  [/^groupOfUniqueNames$/i, 'uniqueMember'],
+  [/^posixGroup$/i, 'memberUid'],
+] as const
 
 /**
  * The groups of a directory, with their users. It asks only for the users whom a group or the file names, because servers
@@ -122,12 +128,14 @@ export class LdapDirectory {
   }
 
   /**
-   * Checks whether a group's members were left out of the reply. RFC 4519 demands a member in these classes, but FreeIPA
-   * does not. A server confirms that an attribute is absent only to those who may search it.
+   * Checks whether the members of a group that looks empty were left out of the reply. A server confirms that an attribute is
+   * absent only to those who may search it.
    */
   async #hidesMembers(base: string, group: LdapEntry): Promise<boolean> {
-    if (!hasClass(group, /^groupOf(Unique)?Names$/i) || group.has('member') || group.has('uniquemember')) return false
-    const filter = hasClass(group, /^groupOfNames$/i) ? '(!(member=*))' : '(!(uniqueMember=*))'
+    if (['member', 'uniquemember', 'memberuid'].some((attribute) => group.has(attribute))) return false
+    const attributes = MEMBER_ATTRIBUTES.filter(([classes]) => hasClass(group, classes)).map(([, name]) => name)
+    if (attributes.length === 0) return false
+    const filter = `(&${attributes.map((name) => `(!(${name}=*))`).join('')})`
     return (await this.#search({ base, scope: 'base', filter, attributes: ['objectClass'] })).length === 0
   }
 
