@@ -17,7 +17,7 @@ const READ_LINES_COUNT = 4
 const REJECTED_STATUS = 77
 /** What ssh, FTP, HTTP, SMB, S3 and OAuth clients print when their credentials are refused. */
 const REJECTED =
-  /permission denied \((publickey|password|keyboard|gssapi)|unable to authenticate|authentication fail|login (incorrect|failed)|: 530 |401 unauthorized|logon is invalid|LOGON_FAILURE|InvalidAccessKeyId|SignatureDoesNotMatch|invalid_grant/i
+  /permission denied \((publickey|password|keyboard|gssapi)|unable to authenticate|authentication fail|login (incorrect|failed)|: 530 |401 unauthorized|StatusCode: 403|logon is invalid|LOGON_FAILURE|InvalidAccessKeyId|SignatureDoesNotMatch|invalid_grant/i
 
 type Verb = 'login' | 'put' | 'restore' | 'get'
 

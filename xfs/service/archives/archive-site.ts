@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { sizeText } from '../../../lib/terminal/index.ts'
 import { RoostError, Semaphore } from '../../../overlay/index.ts'
 import { ArchiveCommands, type CommandsOptions } from './archive-commands.ts'
+import { requireKeeping } from './keeping.ts'
 
 /** What follows the volume's id in a bundle's name. */
 const BUNDLE_SUFFIX = /^-\d{8}T\d{9}Z-[0-9a-f]{8}\.tar$/
@@ -28,6 +29,7 @@ export class ArchiveSite {
   /** The fetches that have a place in the spool. */
   readonly #admitted = new Set<Promise<unknown>>()
   readonly #unfinished = new Set<Promise<unknown>>()
+  #keeping: Promise<void> | undefined
 
   private constructor(options: SiteOptions, directory: string) {
     this.#options = options
@@ -69,6 +71,14 @@ export class ArchiveSite {
     this.#requireOwn(bundle)
     await this.#commands.put(bundle, this.outgoing)
     await rm(this.outgoing, { force: true })
+  }
+
+  /** Throws unless the archive can be trusted with an only copy. The first call starts the trial. */
+  async requireKeeping(): Promise<void> {
+    const { state, archive } = this.#options
+    if (state.isKeeping) return
+    await (this.#keeping ??= track(this.#unfinished, requireKeeping(this.#commands, archive.name, this.#directory)))
+    state.isKeeping = true
   }
 
   /**

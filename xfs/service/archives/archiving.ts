@@ -131,6 +131,8 @@ export class Archiving {
     this.#writer = undefined
     const sha256 = await hashFile(site.outgoing, signal)
     await site.put(bundle)
+    // The trial may be as slow as the read-back, so they run together. `#send` reports its failure.
+    if (this.#frees) site.requireKeeping().catch(() => {})
     const stored = Array.from(this.#bundled.values(), (placed) => ({ ...placed, bundle }))
     this.#bundled.clear()
     this.#hasStored = true
@@ -211,7 +213,8 @@ export class Archiving {
   }
 
   async #send(batch: readonly Stored[]): Promise<readonly ('done' | keyof typeof REFUSALS)[]> {
-    const { volume, archive, signal } = this.#run
+    const { volume, archive, site, signal } = this.#run
+    if (this.#frees) await site.requireKeeping()
     signal.throwIfAborted()
     const files = batch.map(({ file: { inode, contents }, bundle, offset, sha256 }) => ({
       ...{ inode, map: contents.map },

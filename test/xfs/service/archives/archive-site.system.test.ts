@@ -102,6 +102,16 @@ test.each(['cold', '.', '../cold', '../../cold'])('does not verify a copy in the
   await expect(site.fetch(BUNDLES[0]!, 1, readFile)).rejects.toMatchObject({ hint })
 })
 
+test.each([
+  ['moves a file out', 'cp $2 TOP/$1', 'mv TOP/$1 $2'],
+  ['ignores the name', 'cp $2 TOP/one', 'cp TOP/one $2'],
+  ['stores in the spool', 'cp $2 $(dirname $2)/$1', 'cp $(dirname $2)/$1 $2'],
+])('does not trust an archive that %s with an only copy', async (_, ...scripts) => {
+  const [put, get] = scripts.map((script) => sh(script.replace('TOP', top)))
+  const site = await open({ put, get }, { isVerifying: true })
+  await expect(site.requireKeeping()).rejects.toThrow('a test file was not kept')
+})
+
 test('the doctor stores one file however often it runs, and names a missing program', async () => {
   const settings = { put: sh(`echo $1 >>${top}/puts; cp $2 ${top}/$1`), get: sh(`cp ${top}/$1 $2`) }
   for (const _run of [1, 2]) expect(await doctor(settings)).toMatchObject({ name: 'archive cold', state: 'ok' })
