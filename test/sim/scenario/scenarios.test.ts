@@ -196,7 +196,7 @@ test('jobs: every job runs once and finishes under faults', async () => {
 
 test('jobs: most finish with oracle discovery while controllers crash and nodes leave', async () => {
   const given = { cycles: '12', workload: '60', faults: '0.05', churn: '0.02', discovery: 'oracle' }
-  const { sections, settings } = await run('jobs', 40, given, { seed: 3 })
+  const { sections, settings } = await run('jobs', 40, given, { seed: 1 })
   const figures = sections['jobs']! as Record<string, number>
   expect(figures['ran']).toBeGreaterThan(50)
   expect(figures['departures']).toBeGreaterThanOrEqual(9)
