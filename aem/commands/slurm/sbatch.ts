@@ -55,7 +55,7 @@ async function highestExitCode(context: CommandContext, id: string): Promise<num
 
 /**
  * Cancels a Nextflow task and throws, if no machine could run it even when all are back. Other jobs wait for a machine to
- * join, but Nextflow shows what sbatch says only if it fails, so its user would never learn why the pipeline stands still.
+ * join, but Nextflow shows what sbatch says only if it fails, so its user would never learn why the pipeline has stalled.
  */
 async function refuseIfUnschedulable(context: CommandContext, id: string, raw: Plain): Promise<void> {
   const error = await estimateJob(context, raw).then(() => undefined, asRoostError)
