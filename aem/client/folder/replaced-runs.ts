@@ -1,7 +1,7 @@
 import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
+import { mainFileOf } from '../../../overlay/index.ts'
 import type { Output } from '../../../overlay/contract/index.ts'
-import { mainFileOf } from '../../data/disk/index.ts'
 import { parentOf } from '../../data/folders/index.ts'
 import { localFile, repositoryOf, type Selection } from '../../data/folders/scan/index.ts'
 import { isAsFetched } from '../../data/merge/index.ts'

@@ -1,4 +1,4 @@
-import { DATABASE_SUFFIXES, mainFileOf } from '../disk/index.ts'
+import { DATABASE_SUFFIXES, mainFileOf } from '../../../overlay/index.ts'
 import { parentOf } from '../folders/index.ts'
 import { digestOf, withSuffix, type FileEntry, type ListedEntry, type ResultUnit } from '../results/index.ts'
 
@@ -17,10 +17,6 @@ export interface Group {
 
 export function partsOfDatabase(main: string): string[] {
   return ['', ...DATABASE_SUFFIXES].map((suffix) => main + suffix)
-}
-
-export function repositoryOf(name: string): string | undefined {
-  return /^(?:.*?\/)??\.git(?=\/)/s.exec(name)?.[0]
 }
 
 /** The groups that must not take their own names. */

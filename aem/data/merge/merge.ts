@@ -1,4 +1,4 @@
-import { mainFileOf } from '../disk/index.ts'
+import { gitDirectoryOf, mainFileOf } from '../../../overlay/index.ts'
 import { parentOf, TimeSlice } from '../folders/index.ts'
 import {
   Destination,
@@ -14,7 +14,7 @@ import {
   type ResultSource,
   type ResultUnit,
 } from '../results/index.ts'
-import { UnitGroups, DivertedGroups, partsOfDatabase, repositoryOf, type Group } from './groups.ts'
+import { UnitGroups, DivertedGroups, partsOfDatabase, type Group } from './groups.ts'
 import { ResultTimes } from './result-times.ts'
 import { areBothAppended, decide, decideAsOne, type Action, type Origin, type PathState } from './rules.ts'
 
@@ -212,7 +212,7 @@ export class Merge {
     if (stats.isDirectory() !== (type === 'directory')) this.#obstructed.push(listed)
     if (stats.isDirectory() || type === 'directory') return undefined
     const local = await this.destination.inspect(name, entry.base)
-    const repository = repositoryOf(name)
+    const repository = gitDirectoryOf(name)
     if (repository !== undefined && local?.digest !== digestOf(entry))
       this.#divertIfInUse({ kind: 'directory', root: repository })
     if (!local || this.#options.force) return local

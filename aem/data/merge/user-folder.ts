@@ -1,7 +1,8 @@
 import { lstatSync } from 'node:fs'
 import { join } from 'node:path'
+import { mainFileOf } from '../../../overlay/index.ts'
 import { jobNumberOf, parseUnitId, submittedIdOf, type JobId, type UnitId } from '../../protocol/index.ts'
-import { allWrittenPaths, isWithin, mainFileOf } from '../disk/index.ts'
+import { allWrittenPaths, isWithin } from '../disk/index.ts'
 import { parentOf } from '../folders/index.ts'
 import { repositoryOf, type Repository } from '../folders/scan/index.ts'
 import {

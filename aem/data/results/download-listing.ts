@@ -1,6 +1,6 @@
 import { lstatSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { mainFileOf } from '../disk/index.ts'
+import { mainFileOf } from '../../../overlay/index.ts'
 import { parentOf } from '../folders/index.ts'
 import { listResults, type Listing, type ResultSource, type ResultUnit } from './listing.ts'
 

@@ -1,7 +1,8 @@
 import { existsSync, realpathSync, type Stats } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { mainFileOf } from '../../../overlay/index.ts'
 import type { JobId } from '../../protocol/index.ts'
-import { isWithin, mainFileOf } from '../disk/index.ts'
+import { isWithin } from '../disk/index.ts'
 import type { EarlierResults } from '../folders/scan/index.ts'
 import {
   directoryIdentityOf,

@@ -1,6 +1,7 @@
 import { existsSync, lstatSync, statSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { DATABASE_SUFFIXES, mainFileOf, NAME_CHARS_MAX } from '../../data/disk/index.ts'
+import { DATABASE_SUFFIXES, mainFileOf } from '../../../overlay/index.ts'
+import { NAME_CHARS_MAX } from '../../data/disk/index.ts'
 import { diskPath, TimeSlice } from '../../data/folders/index.ts'
 import {
   ENTRIES_COUNT_MAX,

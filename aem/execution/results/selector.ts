@@ -1,5 +1,5 @@
-import { RoostError } from '../../../overlay/index.ts'
-import { isScratch, mainFileOf } from '../../data/disk/index.ts'
+import { mainFileOf, RoostError } from '../../../overlay/index.ts'
+import { isScratch } from '../../data/disk/index.ts'
 import { byName, sortEntries, type ResultEntry, type Selection } from '../../data/results/index.ts'
 import { Patterns, patternsFault } from '../staging/index.ts'
 

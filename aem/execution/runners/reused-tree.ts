@@ -1,6 +1,6 @@
 import { closeSync, constants, lstatSync, openSync, rmdirSync, unlinkSync, type Stats } from 'node:fs'
 import { basename } from 'node:path'
-import { mainFileOf } from '../../data/disk/index.ts'
+import { mainFileOf } from '../../../overlay/index.ts'
 import { diskPath, listNames, parentOf, readTarget, TimeSlice } from '../../data/folders/index.ts'
 import type { ResultEntry } from '../../data/results/index.ts'
 import {

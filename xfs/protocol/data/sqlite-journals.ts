@@ -1,3 +1,4 @@
+import { DATABASE_SUFFIXES } from '../../../overlay/index.ts'
 import { NAME_BYTES_MAX, utf8Bytes } from '../catalog/index.ts'
 
 /**
@@ -5,14 +6,13 @@ import { NAME_BYTES_MAX, utf8Bytes } from '../catalog/index.ts'
  * that it had, and must not meet any others.
  */
 
-const SUFFIXES = ['-wal', '-journal', '-shm'] as const
 /** How much of a name is kept when its file is moved aside. The suffix then still fits. */
 const STEM_BYTES_MAX = 220
 
 /** Returns the suffixes of the journals that a file could have if it were a database. */
 export function journalSuffixesOf(path: string): string[] {
   const nameBytes = utf8Bytes(path.slice(path.lastIndexOf('/') + 1))
-  return SUFFIXES.filter((suffix) => nameBytes > 0 && nameBytes + suffix.length <= NAME_BYTES_MAX)
+  return DATABASE_SUFFIXES.filter((suffix) => nameBytes > 0 && nameBytes + suffix.length <= NAME_BYTES_MAX)
 }
 
 /** Returns the path of the database after which a journal is named, or undefined for any other name. */

@@ -1,9 +1,10 @@
+import { DATABASE_SUFFIXES } from '../../../overlay/index.ts'
 import { NAME_BYTES_MAX, utf8Bytes } from '../catalog/index.ts'
 import { splitPath, type Branch, type Change } from './branch.ts'
 
-/** SQLite applies these files to whichever database has their name, so one from the other side would corrupt it. */
-const LOG_SUFFIXES = ['-wal', '-journal'] as const
 const SHARED_MEMORY_SUFFIX = '-shm'
+/** SQLite applies these files to whichever database has their name, so one from the other side would corrupt it. */
+const LOG_SUFFIXES = DATABASE_SUFFIXES.filter((suffix) => suffix !== SHARED_MEMORY_SUFFIX)
 
 /** A name that merges together with others: the main file's name plus `suffix`. */
 export interface SetMember extends Change {

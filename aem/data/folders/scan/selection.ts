@@ -1,7 +1,7 @@
 import { existsSync, lstatSync, realpathSync, statSync, type Stats } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { isPartName } from '../../../../lib/common/disk/index.ts'
-import { RoostError } from '../../../../overlay/index.ts'
+import { mainFileOf, RoostError } from '../../../../overlay/index.ts'
 import { isWithin } from '../../disk/index.ts'
 import {
   decodePath,
@@ -15,7 +15,6 @@ import {
   type FileEntry,
   PROVENANCE_NAME,
 } from '../index.ts'
-import { mainFileOf } from '../../disk/index.ts'
 import { hasCredentialContent, hasCredentialName } from './credentials.ts'
 import { IgnoreRules } from './ignore-rules.ts'
 import type { LocalInput } from './input-patterns.ts'
