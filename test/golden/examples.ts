@@ -591,6 +591,8 @@ const located = { stores: [peer, other], extents: [{ hash: object.hash, bytes: 7
 type LaterCommand =
   | 'abandon'
   | 'abort-multipart'
+  | 'add-conflict'
+  | 'resolve-conflict'
   | 'begin-merge'
   | 'delete-key'
   | 'end-merge'
@@ -612,6 +614,8 @@ type LaterCommand =
   | 'dissolve'
 type LaterQuery =
   | 'changes'
+  | 'conflict-count'
+  | 'conflicts'
   | 'key-writable'
   | 'keys'
   | 'merged'

@@ -71,11 +71,29 @@ const mergedCommands: CatalogCommand[] = [{ type: 'end-merge', ...sender, source
 const mergedQueries: CatalogQuery[] = [{ type: 'merged', source: 'volume.home' }]
 const mergedReplies: CatalogReply[] = [{ type: 'merged', ends: [mergedEnd] }]
 
+const conflict = { kind: 'changed', machine: 'laptop', atMs: 5 } as const
+const conflictCommands: CatalogCommand[] = [
+  { type: 'add-conflict', ...conflict, by, place: { path: '/a' }, copy: 'a.conflict-laptop', author: by },
+  { type: 'resolve-conflict', ...sender, id: '1-0a1b2c3d', keep: 'other' },
+]
+const conflictQueries: CatalogQuery[] = [
+  { type: 'conflicts', by, from: '' },
+  { type: 'conflict-count', member: by },
+]
+const current = { path: '/a', type: 'file', sizeBytes: 3, modifiedMs: 4, author: by } as const
+const conflictReplies: CatalogReply[] = [
+  { type: 'conflicts', conflicts: [{ ...conflict, id: '1-0a1b2c3d', path: '/a', members: [by], current }] },
+  { type: 'conflict-count', count: 1 },
+]
+
 export const storageProtocols = (
   [
     ['3-storage-command', formerCommand, commands],
     ['3-storage-query', catalogQuery, queries],
     ['3-storage-reply', catalogReply, replies],
+    ['8-conflict-command', catalogCommand, conflictCommands],
+    ['8-conflict-query', catalogQuery, conflictQueries],
+    ['8-conflict-reply', catalogReply, conflictReplies],
     ['6-merge-command', catalogCommand, mergeCommands],
     ['6-merged-command', catalogCommand, mergedCommands],
     ['6-merged-query', catalogQuery, mergedQueries],

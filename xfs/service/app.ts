@@ -6,6 +6,7 @@ import type { RouteAudit } from '../../overlay/index.ts'
 import { OBJECT_ROUTES } from '../transport/index.ts'
 import { routes as archive, type archiveRoutes } from './archives/index.ts'
 import { routes as catalog } from './catalog-routes.ts'
+import { routes as conflict, type conflictRoutes } from './conflict-routes.ts'
 import { routes as group, type groupRoutes } from './group-routes.ts'
 import { routes as history, type historyRoutes } from './history-routes.ts'
 import { routes as lock, type lockRoutes } from './lock-routes.ts'
@@ -26,6 +27,7 @@ import { routes as maintenance, type maintenanceRoutes } from './maintenance-rou
 /** The type of all file routes, for the typed client: `hc<FileApp>('http://roost/xfs', { fetch })`. */
 export type FileApp = ReturnType<
   | typeof archiveRoutes
+  | typeof conflictRoutes
   | typeof fileRoutes
   | typeof groupRoutes
   | typeof historyRoutes
@@ -47,6 +49,7 @@ const groups = [
   contentRoutes,
   archive,
   catalog,
+  conflict,
   group,
   history,
   lock,

@@ -15,6 +15,7 @@ export type {
   Writable,
 } from './schemas.ts'
 export type { Recalls } from './archives/index.ts'
+export type { ConflictList, ListedConflict } from './conflict-routes.ts'
 export type { FileEvents, TrashPage } from './history-routes.ts'
 export type { MergeOutcome } from './merge-routes.ts'
 export type { SnapshotList } from './snapshot-routes.ts'

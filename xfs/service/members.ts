@@ -1,6 +1,6 @@
 import { decode } from 'cborg'
 import type { Context } from 'hono'
-import type { Caller, JobCaller, RouteBindings, SignedStatement, Trust } from '../../overlay/contract/index.ts'
+import type { Caller, Host, JobCaller, RouteBindings, SignedStatement, Trust } from '../../overlay/contract/index.ts'
 import {
   BoundedMap,
   isOwner,
@@ -82,6 +82,19 @@ export class Members {
     this.#read.set(text, signed)
     return { id, statement: text, word: { ...use, atMs, nonce, signature: signed.signature, ...(login && { login }) } }
   }
+}
+
+/** Returns the credentials of the daemon's user for a volume, without its key. */
+export async function signAsUser(
+  { user, trust, self }: Pick<Host, 'user' | 'trust' | 'self'>,
+  volume: string,
+): Promise<Member> {
+  if (!user) throw new RoostError('SIGNATURE_REQUIRED', 'this node has no user')
+  const use = { volume, node: self }
+  const signed = await (await user()).sign(USE_ACTION, use)
+  const { id, login } = trust.check(signed, USE_ACTION, { fresh: false })
+  const { atMs, nonce } = signed.statement
+  return { id, word: { ...use, atMs, nonce, signature: signed.signature, ...(login && { login }) } }
 }
 
 /** Reports whether a request has `stale=true` in its query, and if so marks the response. */

@@ -4,8 +4,6 @@ import type { PluginCheck } from '../../overlay/contract/index.ts'
 import type { OfflineReport, OfflineWork } from '../protocol/index.ts'
 import { json } from './openapi.ts'
 
-const CONFLICTS_SHOWN_MAX = 5
-
 const text = z.string()
 const count = z.int().min(0)
 
@@ -14,23 +12,12 @@ const reportSchema = z.object({
   sinceMs: count.optional().openapi({ description: 'When this node went offline, if it still is.' }),
   unmergedCount: count.openapi({ description: 'The number of changes that only this node has.' }),
   problem: z.object({ message: text, hint: text }).optional().openapi({ description: 'Why the last merge failed.' }),
-  conflicts: z.array(
-    z.object({
-      path: text,
-      savedAs: text.optional().openapi({ description: "The copy with this machine's version, if any." }),
-      removed: z
-        .enum(['here', 'elsewhere'])
-        .optional()
-        .openapi({ description: 'Where the file was removed, if it stays because the other side has changed it.' }),
-      atMs: count,
-    }),
-  ),
   damaged: z.array(z.object({ path: text, reason: text })),
 })
 
 export const routes = {
   list: route('GET /offline', {
-    summary: "List this node's offline volumes, unmerged changes and conflicts",
+    summary: "List this node's offline volumes and unmerged changes",
     access: { callers: ['owner'], scope: 'read' },
     responses: json(z.object({ volumes: z.array(reportSchema) }), 'The volumes that have any'),
   }),
@@ -45,10 +32,9 @@ export function offlineRoutes(work: OfflineWork) {
 export function offlineWarnings(work: OfflineWork): string[] {
   return work.report().flatMap((report) => {
     const { problem, ...rest } = report
-    const { volume, conflicts, damaged } = rest
-    const [state] = checksOf({ ...rest, conflicts: [], damaged: [] })
+    const { volume, damaged } = rest
+    const [state] = checksOf({ ...rest, damaged: [] })
     const warnings = state ? [`${state.name} ${state.detail}`] : []
-    if (conflicts.length > 0) warnings.push(`volume ${volume} has conflicts from offline work; see \`roost doctor\``)
     if (problem || damaged.length > 0) warnings.push(`volume ${volume} has unmerged offline work; see \`roost doctor\``)
     return warnings
   })
@@ -58,7 +44,7 @@ export function checkOfflineWork(work: OfflineWork): PluginCheck[] {
   return work.report().flatMap(checksOf)
 }
 
-function checksOf({ volume, sinceMs, unmergedCount, problem, conflicts, damaged }: OfflineReport): PluginCheck[] {
+function checksOf({ volume, sinceMs, unmergedCount, problem, damaged }: OfflineReport): PluginCheck[] {
   const checks: PluginCheck[] = []
   const add = (state: PluginCheck['state'], detail: string, hint: string): void =>
     void checks.push({ name: `volume ${volume}`, state, detail, hint })
@@ -70,16 +56,6 @@ function checksOf({ volume, sinceMs, unmergedCount, problem, conflicts, damaged 
       `is offline${unmergedCount > 0 ? `; ${changes}` : ''}`,
       'start the machines that are down (see `roost nodes`); the changes then merge by themselves',
     )
-  for (const conflict of conflicts.slice(-CONFLICTS_SHOWN_MAX))
-    add(
-      'warning',
-      `has a conflict: ${conflictText(conflict)}`,
-      conflict.savedAs === undefined
-        ? `remove ${volume}:${conflict.path} if it is not needed; this warning ends a week after the merge`
-        : `compare the two, and then remove or rename ${volume}:${conflict.savedAs}`,
-    )
-  if (conflicts.length > CONFLICTS_SHOWN_MAX)
-    add('warning', `has ${conflicts.length} conflicts in all`, '`roost status --json` lists them')
   for (const { path, reason } of damaged)
     add(
       'failed',
@@ -87,12 +63,4 @@ function checksOf({ volume, sinceMs, unmergedCount, problem, conflicts, damaged 
       'upgrade roost if a newer one wrote the file; otherwise write the missing files again, and delete it',
     )
   return checks
-}
-
-function conflictText({ path, savedAs, removed }: OfflineReport['conflicts'][number]): string {
-  if (!removed) return `this machine's version of ${path} is ${savedAs}`
-  if (removed === 'elsewhere')
-    return `another machine moved or removed ${path}, but it is back because this machine changed it`
-  const copy = savedAs === undefined ? '' : `; this machine's last version is ${savedAs}`
-  return `this machine removed ${path}, but it stays because another machine changed it${copy}`
 }

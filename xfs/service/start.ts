@@ -10,6 +10,7 @@ import {
   Capabilities,
   CatalogInspector,
   Collector,
+  ConflictWatch,
   Copies,
   countDegraded,
   Dissolver,
@@ -48,7 +49,7 @@ import { Files } from './files.ts'
 import { groupRoutes } from './group-routes.ts'
 import { lockRoutes } from './lock-routes.ts'
 import { Locking } from './locking.ts'
-import { Members } from './members.ts'
+import { Members, signAsUser } from './members.ts'
 import { mergeRoutes } from './merge-routes.ts'
 import { grantedMounts, serveMounts } from './mount-routes.ts'
 import { NameClaims } from './name-claims.ts'
@@ -58,6 +59,7 @@ import { Parts } from './parts.ts'
 import { fileRoutes } from './routes.ts'
 import { lazyGateway, s3Routes } from './s3-routes.ts'
 import { Scrubbing } from './scrubbing.ts'
+import { checkConflicts, conflictRoutes, conflictWarnings } from './conflict-routes.ts'
 import { historyRoutes } from './history-routes.ts'
 import { snapshotRoutes } from './snapshot-routes.ts'
 import { spaceRoutes, StoreSpaces } from './space-routes.ts'
@@ -150,7 +152,9 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
     () => merges.notes(),
   )
   void collector.run({ isFirstStart: pluginHost.isFirstStart })
-  for (const loop of [reclaimer, dissolver, merges]) void loop.run()
+  const conflicts = new ConflictWatch(pollingHost, volumes, () => pluginHost.trust.user)
+  for (const loop of [reclaimer, dissolver, merges, conflicts]) void loop.run()
+  void offline.recordFormerConflicts((volume) => signAsUser(pluginHost, volume))
   const firstComparison = setTimeout(() => {
     // A leader forgets the losses when it restarts.
     if (volumes.localReplicas().length > 0 || disks.all.some(({ problem }) => problem)) compare()
@@ -211,6 +215,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         fileRoutes({ files, parts: new Parts({ host, volumes, handles }), members }),
         lockRoutes({ locking: new Locking({ host, volumes }), members }),
         historyRoutes({ files, members }),
+        conflictRoutes({ files, members }),
         maintenanceRoutes({ maintenance, scrubbing, disks, members }),
         snapshotRoutes({ host, volumes, members }),
         mergeRoutes({ merges, offline, members }),
@@ -229,8 +234,9 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       transport.routes,
     ),
     checks: () => [...checkDisks(disks), ...s3.checks(), ...mounts.checks(), ...checkOfflineWork(offline)],
-    warnings: () => offlineWarnings(offline),
-    gridChecks: () => checkVolumes(volumes, repair, stores),
+    warnings: () => [...offlineWarnings(offline), ...conflictWarnings(conflicts)],
+    gridChecks: async () =>
+      (await Promise.all([checkVolumes(volumes, repair, stores), checkConflicts(conflicts)])).flat(),
     async stop() {
       clearTimeout(firstComparison)
       await s3.stop()

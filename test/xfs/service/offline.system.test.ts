@@ -72,7 +72,7 @@ test.skipIf(mountProblem())('works without a quorum, and merges when it is back'
   expect((await laptop.run('leave', '--dry-run')).stdout).toContain('the offline changes to volume home')
 
   await voter.up()
-  await until('the branch has merged', async () => !(await laptop.ask('/xfs/offline')).volumes[0].sinceMs)
+  await until('the branch has merged', async () => (await laptop.ask('/xfs/offline')).volumes.length === 0)
   for (const file of files) await file.write('3').then(() => file.sync())
   // A descriptor holds a directory as a working directory does.
   await writeFile(`/proc/self/fd/${inside.fd}/after`, '4')
@@ -87,4 +87,12 @@ test.skipIf(mountProblem())('works without a quorum, and merges when it is back'
     expect(await readFile(join(mounted, name), 'utf8')).toBe(theirs)
   }
   expect((await laptop.run('doctor')).stdout).toContain('/both.conflict-n2.txt')
+
+  expect((await voter.run('status')).stdout).toContain('volume home has 3 conflicts; see `roost fs conflicts home`')
+  expect((await voter.run('fs', 'conflicts', 'home:/both.txt')).stdout).toMatch(/^-online$[^]*^\+offline$/m)
+  const [{ id }] = (await voter.json('fs', 'conflicts', 'home:/both.txt')).conflicts
+  await voter.json('fs', 'conflicts', 'home', '--id', id, '--keep', 'other')
+  expect((await voter.run('fs', 'cat', 'home:/both.txt')).stdout).toBe('offline')
+  expect((await voter.json('fs', 'conflicts', 'home', '--keep', 'both')).resolved).toHaveLength(2)
+  expect(await laptop.json('fs', 'conflicts')).toMatchObject({ conflicts: [] })
 })

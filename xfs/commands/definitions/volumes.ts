@@ -1,5 +1,6 @@
-import type { Command } from 'commander'
+import { Option, type Command } from 'commander'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { ConflictOptions } from '../conflicts.ts'
 import { volumeName } from '../grid-path.ts'
 import type { ScheduleOptions } from '../snapshots.ts'
 import type { MirrorOptions } from '../sync.ts'
@@ -84,6 +85,23 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
     .description("merge this machine's offline or set-aside changes now, using your key and credentials")
     .argument('<volume>', 'volume name')
     .action(async (volume: string) => (await import('../merge.ts')).merge(context, volumeName(volume)))
+  fs.command('conflicts')
+    .description('list, compare and resolve the conflicts that offline work has left')
+    .argument(
+      '[path]',
+      "a volume or directory to list (default: all volumes), or a conflict's path to show both versions",
+    )
+    .option('--id <id>', 'choose this conflict of the list, unless one of its versions has changed since')
+    .addOption(
+      new Option('--keep <version>', 'resolve it, and move the version that is not kept to the trash').choices([
+        'current',
+        'other',
+        'both',
+      ]),
+    )
+    .action(async (path: string | undefined, options: ConflictOptions) =>
+      (await import('../conflicts.ts')).conflicts(context, path, options),
+    )
   const replica = fs.command('replica').description('add or remove copies of files on a specific node')
   for (const [word, action] of [
     ['add', 'add'],

@@ -31,6 +31,7 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   unlock: null,
   'renew-locks': null,
   unarchive: null,
+  'add-conflict': null,
   'add-copy': null,
   'drop-copy': null,
   trimmed: null,
@@ -60,6 +61,7 @@ const DETAILS = [
   'trashMs',
   'archive',
   'frees',
+  'keep',
 ]
 
 /** Applies a command and records it. Every replica does so, because the leader may be the member's own machine. */

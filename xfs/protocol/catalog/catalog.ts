@@ -6,6 +6,7 @@ import { expiredReceipts, requireCurrentReceipts } from './fence.ts'
 import { ObjectUses } from './object-uses.ts'
 import { ReadLeases } from './read-leases.ts'
 import type { RebuildRecords } from './rebuild-records.ts'
+import { RecentAuthors } from './recent-authors.ts'
 import { ReferenceScans } from './reference-scans.ts'
 import type { FileMaps } from './file-maps.ts'
 import {
@@ -26,6 +27,7 @@ import {
   abortMultipart,
   acceptGrant,
   acquireLock,
+  addConflict,
   addCopy,
   addToDraft,
   amendFile,
@@ -52,10 +54,13 @@ import {
   entryReplyWithDeadlines,
   issueCapability,
   linkEntry,
+  listConflicts,
   listStoredObjects,
   lockHolderOf,
   makeScheduledSnapshot,
   mergeEntries,
+  openConflictsOf,
+  type OpenConflict,
   openSmallFiles,
   putKey,
   putPart,
@@ -66,6 +71,7 @@ import {
   renameEntry,
   requireReplaceable,
   requireVersion,
+  resolveConflict,
   restoreQuorum,
   setAccess,
   setAttributes,
@@ -147,6 +153,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   readonly #state: CatalogState
   readonly #readLeases: ReadLeases
   readonly #uses: ObjectUses
+  readonly #authors: RecentAuthors
   readonly #scans = new ReferenceScans()
   readonly #allowances: CatalogAllowances | undefined
 
@@ -158,6 +165,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     this.#state = state
     this.#readLeases = new ReadLeases(this.#state)
     this.#uses = new ObjectUses(this.#state)
+    this.#authors = new RecentAuthors(this.#state.rows)
     this.rows = this.#state.rows
     this.tree = this.#state.tree
     this.maps = this.#state.maps
@@ -166,6 +174,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   rewrite(command: CatalogCommand, peer: PeerId, id: string): CatalogCommand | 'busy' | undefined {
+    if (command.type === 'add-conflict') {
+      const { author: _claimed, ...conflict } = command
+      const author = this.#authors.of(command.place.path, peer)
+      return { ...conflict, ...(author && { author }) }
+    }
     const completed = this.#completeReceipts(command, peer, id)
     return completed === 'busy' ? completed : (this.#readLeases.rewrite(completed ?? command) ?? completed)
   }
@@ -231,9 +244,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   apply(command: CatalogCommand, context: ApplyContext): CatalogReply {
-    return withAdvice(this.#state, command.by, () =>
+    const { lastId } = this.#state.changes
+    const reply = withAdvice(this.#state, command.by, () =>
       applyAudited(this.#state, command, context, () => this.#apply(command, context)),
     )
+    this.#authors.note(lastId, command, context.peer)
+    return reply
   }
 
   #apply(command: CatalogCommand, context: ApplyContext, isInBatch = false): CatalogReply {
@@ -320,6 +336,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return removeEntry(this.#state, command, by, atMs)
       case 'merge':
         return mergeEntries(this.#state, command, by, index)
+      case 'add-conflict':
+        return addConflict(this.#state, command, by)
+      case 'resolve-conflict':
+        return resolveConflict(this.#state, command, by)
       case 'end-merge':
         this.#state.requireVolumeOwner(by)
         this.rebuilds.addMerged(command.source, peer, command)
@@ -429,6 +449,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return { type: 'done' }
       case 'snapshots':
         return { type: 'snapshots', ...this.snapshots.list(query.from) }
+      case 'conflicts':
+        return listConflicts(this.#state, query, peer)
+      case 'conflict-count':
+        return { type: 'conflict-count', count: this.conflictsOf(query.member).length }
       case 'merged':
         return { type: 'merged', ends: this.rebuilds.mergedOf(query.source) }
       case 'groups':
@@ -567,6 +591,11 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   pendingHeirs(): HeirChange[] {
     return pendingHeirs(this.#state)
+  }
+
+  /** Lists the conflicts that a member may see. */
+  conflictsOf(member: PeerId): OpenConflict[] {
+    return [...openConflictsOf(this.#state, member)]
   }
 
   /** Describes an inode as `look` would, whatever its permissions. */

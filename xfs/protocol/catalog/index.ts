@@ -1,6 +1,15 @@
 export { ACCESS_COUNT_MAX, accessChangesFor, commonMode, withoutStrayMask } from './access.ts'
 export { withMemberNames } from './refusals.ts'
 export { ARCHIVED_COUNT_MAX, type ArchiveEntry } from './archive-messages.ts'
+export {
+  CONFLICT_CHOICES,
+  CONFLICT_ID_CHARS_MAX,
+  CONFLICT_KINDS,
+  CONFLICTS_COUNT_MAX,
+  type Conflict,
+  type ConflictChoice,
+  type ConflictKind,
+} from './conflict-messages.ts'
 export { expiredReceipts, receiptsIn, type Receipts } from './fence.ts'
 export { SUBTREE_NUMBERS_COUNT, SUBTREE_TYPES, type SubtreePage } from './subtree.ts'
 export { signersOf } from './attested.ts'

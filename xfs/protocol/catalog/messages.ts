@@ -4,6 +4,7 @@ import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
 import { archiveCommands, archiveQueries, archiveReplies } from './archive-messages.ts'
 import { bucketCommands, bucketName, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
+import { conflictCommands, conflictQueries, conflictReplies } from './conflict-messages.ts'
 import { parcelCommands, parcelQueries, parcelReplies } from './parcel-messages.ts'
 import { healthShape } from './health.ts'
 import { historyCommands, historyQueries, historyReplies } from './history-messages.ts'
@@ -128,6 +129,7 @@ export const catalogCommand = shape.union({
   ...treeCommands(by),
   ...historyCommands,
   ...mergeCommands,
+  ...conflictCommands,
   ...archiveCommands,
   /** Like `remove`, but the path must lead to a file with this version, or for 0 to no file. */
   'remove-version': shape.record({ ...by, place, isDirectory: shape.boolean, ifVersion: number }),
@@ -308,6 +310,7 @@ export const catalogQuery = shape.union({
   /** Lists snapshots, newest first, starting at the previous reply's `next`. */
   snapshots: shape.record({ from: text }),
   ...mergeQueries,
+  ...conflictQueries,
   groups: shape.record({}),
   group: shape.record({ name: groupName }),
   /** Reports whether the volume with this id has been removed. */
@@ -414,6 +417,7 @@ export const catalogReply = shape.union({
   /** When the repair round was requested, by the leader's wall clock. */
   tended: shape.record({ atMs: number }),
   ...mergeReplies,
+  ...conflictReplies,
   groups: shape.record({ names: shape.list(groupName, GROUPS_COUNT_MAX) }),
   group: shape.record({ members: groupMembers }),
   fate: shape.record({ isRemoved: shape.boolean }),

@@ -17,6 +17,7 @@ const PAUSE_MS = 5_000
 /** The commands and changes that leave the names, attributes, contents and permissions of the current tree as they are. */
 const INVISIBLE: ReadonlySet<CatalogCommand['type'] | MountChange['type']> = new Set([
   'abandon',
+  'add-conflict',
   'add-copy',
   'begin-merge',
   'borrow',

@@ -10,6 +10,7 @@ import {
   type Note,
   type Part,
 } from './bucket/index.ts'
+import { conflictRow, type ConflictRow } from './conflict-messages.ts'
 import { Deadlines } from './deadlines.ts'
 import { HistoryRows, type TrashRow } from './history-rows.ts'
 import { heldLocksShape, type HeldLocks } from './locks.ts'
@@ -322,6 +323,8 @@ export class Rows {
   readonly dissolved = new SortedTable<number>(number)
   /** The copies in archives, keyed by map number. */
   readonly archived = new SortedTable<ArchiveCopy>(archiveCopy)
+  /** What merges have left for people to resolve, keyed by `idKey`. */
+  readonly conflicts = new SortedTable<ConflictRow>(conflictRow)
 
   /** The tables in the order used by Raft snapshots. New tables must be added at the end. */
   get #all(): readonly SortedTable<any>[] {
@@ -344,6 +347,7 @@ export class Rows {
       this.dissolved,
       this.mounts.readLeases,
       this.archived,
+      this.conflicts,
     ]
   }
 

@@ -124,6 +124,8 @@ const ACTIONS: Readonly<
   borrow: undefined,
   'begin-merge': undefined,
   'end-merge': undefined,
+  'add-conflict': 'fs.write',
+  'resolve-conflict': 'fs.remove',
   'add-copy': undefined,
   'drop-copy': undefined,
   trimmed: undefined,

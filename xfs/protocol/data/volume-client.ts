@@ -217,6 +217,14 @@ export class Volume {
     return reply?.type === 'health' ? reply.health : undefined
   }
 
+  /** Returns how many conflicts a member may see, or 0 if the leader does not answer promptly. */
+  async probeConflictCount(member: PeerId): Promise<number> {
+    const reply = await this.#catalog
+      .read({ type: 'conflict-count', member }, { timeoutMs: FIND_MS })
+      .catch(() => undefined)
+    return reply?.type === 'conflict-count' ? reply.count : 0
+  }
+
   /** The bucket name that this node has last seen, if the volume has one. */
   get bucket(): string | undefined {
     return this.#bucket

@@ -192,6 +192,11 @@ export class Volumes {
     return known
   }
 
+  /** Returns the volumes that members have used through this node since it started. */
+  used(): Volume[] {
+    return [...this.#known.values()].filter(({ usedMs }) => usedMs > -Infinity)
+  }
+
   /** Returns the names of the volumes that are published in the directory. */
   async list(): Promise<readonly string[]> {
     const names = await this.#host.groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS })

@@ -1,4 +1,4 @@
-import { below, type Catalog, type Entry, type EntryName, type Inode } from '../catalog/index.ts'
+import { below, type Catalog, type ConflictKind, type Entry, type EntryName, type Inode } from '../catalog/index.ts'
 
 /** A state of a volume that has diverged from the live one. Its paths are absolute, and contain no links, `.` or `..`. */
 export interface Branch {
@@ -41,10 +41,11 @@ export interface History {
   wasRemoved(path: string): boolean
 }
 
-/** A file that one side has removed, and that stays because the other has changed it. */
-export interface UndoneRemoval {
+/** A conflict as a merge reports it. Its paths are live ones, in one directory. */
+export interface MergeConflict {
+  readonly kind: ConflictKind
   readonly path: string
-  readonly removedBy: 'branch' | 'live'
+  readonly savedAs?: string | undefined
 }
 
 export interface Change {
@@ -71,8 +72,7 @@ export interface Contents {
 /** Collects what a merge has done. */
 export interface Tally {
   merged(count?: number): void
-  conflict(path: string, savedAs: string): void
-  undone(removal: UndoneRemoval): void
+  conflict(kind: ConflictKind, path: string, savedAs?: string): void
 }
 
 /** Reports whether an entry is still what it was at the base, apart from its metadata. */

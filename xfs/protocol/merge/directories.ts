@@ -91,8 +91,7 @@ export class Directories {
       } else if (!live || (isUnchanged(base, live) && !isLast)) {
         const made = await this.#create(parent, livePath, live, now)
         // The original could not be followed, so there are now two.
-        if (base?.inode === now.inode && (await this.#live.lookFor(base)))
-          this.#tally.undone({ path: livePath, removedBy: 'live' })
+        if (base?.inode === now.inode && (await this.#live.lookFor(base))) this.#tally.conflict('restored', livePath)
         return made
       }
       const copy = await this.#makeCopy(parent, name, now)
@@ -116,7 +115,7 @@ export class Directories {
       const live = await this.#live.look(path)
       if (live && (live.type !== 'directory' || (await this.#exposes(live, now)))) continue
       const copy = live ? { path, inode: live.inode } : await this.#create(parent, path, undefined, now)
-      this.#tally.conflict(below(parent.path, name), path)
+      this.#tally.conflict('changed', below(parent.path, name), path)
       return copy
     }
   }

@@ -1,5 +1,5 @@
 import { asRoostError } from '../../../overlay/index.ts'
-import { below, type Entry, type MergeAction } from '../catalog/index.ts'
+import { below, type ConflictKind, type Entry, type MergeAction } from '../catalog/index.ts'
 import { isUnchanged, splitPath, type Branch, type Tally } from './branch.ts'
 import { conflictName } from './conflict-names.ts'
 import type { Directories } from './directories.ts'
@@ -76,8 +76,7 @@ export class Files {
 
   /** Reports an edit that has brought back a file, unless the live removal may be the branch's own. */
   #noteRestored({ path, members: [{ base, now }] }: FileSet, livePath: string): void {
-    if (base && now && !this.#branch.history?.wasRemoved(path))
-      this.#tally.undone({ path: livePath, removedBy: 'live' })
+    if (base && now && !this.#branch.history?.wasRemoved(path)) this.#tally.conflict('restored', livePath)
   }
 
   /**
@@ -90,8 +89,9 @@ export class Files {
     for (const { path, suffix, base: removed, now, live } of differing) {
       if (!removed || now || !live) continue
       const isWritten = !suffix && last && !isUnchanged(base, last) && !(await this.#live.hasContents(path, live, last))
-      if (isWritten) await this.#saveBeside(directory, { path: set.path, members: [{ base, now: last, suffix }] }, live)
-      this.#tally.undone({ path, removedBy: 'branch' })
+      if (isWritten)
+        await this.#saveBeside(directory, { path: set.path, members: [{ base, now: last, suffix }] }, live, 'removed')
+      else this.#tally.conflict('removed', path)
     }
   }
 
@@ -145,7 +145,12 @@ export class Files {
   }
 
   /** Saves a set under the first conflict name that is free, unless an earlier one already has its contents. */
-  async #saveBeside(directory: LiveDirectory, set: FileSet, original: Entry | undefined): Promise<void> {
+  async #saveBeside(
+    directory: LiveDirectory,
+    set: FileSet,
+    original: Entry | undefined,
+    kind: ConflictKind = 'changed',
+  ): Promise<void> {
     const [, name] = splitPath(set.path)
     const spareBytes = Math.max(...set.members.map(({ suffix }) => suffix.length))
     for (let number = 1; ; number++) {
@@ -160,7 +165,7 @@ export class Files {
         await this.#live.commit(directory, steps)
       } else if ((await this.#differing(copies)).length > 0) continue
       for (const { suffix } of set.members) this.#branch.onRedirected?.(set.path + suffix, savedAs + suffix)
-      return this.#tally.conflict(below(directory.path, name), savedAs)
+      return this.#tally.conflict(kind, below(directory.path, name), savedAs)
     }
   }
 

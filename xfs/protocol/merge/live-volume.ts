@@ -10,7 +10,7 @@ import {
 } from '../catalog/index.ts'
 import { abandon, type FileReader, type FileWriter, type VolumeSession } from '../data/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
-import type { BranchEntry } from './branch.ts'
+import { splitPath, type BranchEntry, type MergeConflict } from './branch.ts'
 import { accessOf, hasSameMetadata, metadataChanges, privateAccess } from './metadata.ts'
 
 /** The volume to merge into. Files keep their owners only if the session's member owns the volume. */
@@ -180,6 +180,20 @@ export class LiveVolume {
       ? privateAccess({ ...access, owner })
       : { ...accessOf(access), owner, mode: access.mode & 0o1777 }
   }
+}
+
+/** Adds a conflict to the volume's list, unless someone has already removed or closed what it is about. */
+export async function recordConflict(
+  volume: VolumeSession,
+  machine: string,
+  { kind, path, savedAs }: MergeConflict,
+): Promise<void> {
+  const copy = savedAs && { copy: splitPath(savedAs)[1] }
+  await volume
+    .execute('done', { type: 'add-conflict', kind, machine, place: { path }, ...copy })
+    .catch((thrown: unknown) => {
+      if (!/^(E[A-Z]+|DENIED)$/.test(asRoostError(thrown).code)) throw thrown
+    })
 }
 
 function seenOf({ inode, version, changedMs }: Entry): Pick<Entry, 'inode' | 'version' | 'changedMs'> {

@@ -7,11 +7,12 @@
  */
 
 import { asRoostError, type RoostError } from '../../../overlay/index.ts'
-import { splitPath, type Branch, type Change, type Tally, type UndoneRemoval } from './branch.ts'
+import type { ConflictKind } from '../catalog/index.ts'
+import { splitPath, type Branch, type Change, type MergeConflict, type Tally } from './branch.ts'
 import { Directories } from './directories.ts'
 import { fileSetOf, isSharedMemory, type FileSet } from './file-sets.ts'
 import { Files } from './files.ts'
-import { LiveVolume, type MergeTarget } from './live-volume.ts'
+import { LiveVolume, recordConflict, type MergeTarget } from './live-volume.ts'
 import { asPrivate } from './metadata.ts'
 import { Moves } from './moves.ts'
 
@@ -21,8 +22,7 @@ const REFUSALS = /^(E[A-Z]+|OBJECT_\w+|STORES_UNREACHABLE|QUOTA_EXCEEDED|DENIED|
 export interface MergeReport {
   /** The number of entries that this run has created, changed or removed, without copies of conflicting files. */
   readonly mergedCount: number
-  readonly conflicts: readonly { readonly path: string; readonly savedAs: string }[]
-  readonly undoneRemovals: readonly UndoneRemoval[]
+  readonly conflicts: readonly MergeConflict[]
   /** The branch's paths that are not merged. The branch must be kept unless there are none. */
   readonly refused: readonly { readonly path: string; readonly code: RoostError['code']; readonly reason: string }[]
 }
@@ -34,11 +34,13 @@ export async function mergeBranch(branch: Branch, target: MergeTarget): Promise<
 
 class Merge implements Tally {
   readonly #branch: Branch
+  readonly #target: MergeTarget
   readonly #live: LiveVolume
   readonly #directories: Directories
   readonly #files: Files
-  readonly #conflicts = new Map<string, string>()
-  readonly #undoneRemovals: UndoneRemoval[] = []
+  readonly #conflicts = new Map<string, MergeConflict>()
+  /** The conflicts that the volume does not list yet. */
+  readonly #unrecorded: MergeConflict[] = []
   readonly #refused: MergeReport['refused'][number][] = []
   /** The first refusal of each inode of the branch. */
   readonly #refusedInodes = new Map<number, RoostError>()
@@ -50,6 +52,7 @@ class Merge implements Tally {
 
   constructor(branch: Branch, target: MergeTarget) {
     this.#branch = { ...branch, at: (path) => this.#guarded(path, branch.at(path)) }
+    this.#target = target
     this.#live = new LiveVolume(target)
     this.#directories = new Directories(this.#branch, this.#live, this)
     this.#files = new Files(this.#branch, this.#live, this.#directories, this)
@@ -59,12 +62,12 @@ class Merge implements Tally {
     this.#mergedCount += count
   }
 
-  conflict(path: string, savedAs: string): void {
-    this.#conflicts.set(savedAs, path)
-  }
-
-  undone(removal: UndoneRemoval): void {
-    this.#undoneRemovals.push(removal)
+  conflict(kind: ConflictKind, path: string, savedAs?: string): void {
+    const key = savedAs ?? `${kind} ${path}`
+    if (this.#conflicts.has(key)) return
+    const conflict = { kind, path, ...(savedAs && { savedAs }) }
+    this.#conflicts.set(key, conflict)
+    this.#unrecorded.push(conflict)
   }
 
   async run(): Promise<MergeReport> {
@@ -86,8 +89,13 @@ class Merge implements Tally {
       else if (!this.#refusedInodes.has(this.#branch.at(path).base?.inode ?? 0))
         await this.#try(path, () => this.#directories.remove(path))
     await moves?.noteRemains()
-    const conflicts = Array.from(this.#conflicts, ([savedAs, path]) => ({ path, savedAs }))
-    return { mergedCount: this.#mergedCount, conflicts, undoneRemovals: this.#undoneRemovals, refused: this.#refused }
+    await this.#recordConflicts()
+    return { mergedCount: this.#mergedCount, conflicts: [...this.#conflicts.values()], refused: this.#refused }
+  }
+
+  async #recordConflicts(): Promise<void> {
+    for (const conflict of this.#unrecorded.splice(0))
+      await recordConflict(this.#target.volume, this.#branch.machine, conflict)
   }
 
   /** Makes a copy private, because the live side may have closed the original. */
@@ -125,6 +133,7 @@ class Merge implements Tally {
   async #try(path: string, step: () => Promise<void>): Promise<RoostError | undefined> {
     try {
       await step()
+      await this.#recordConflicts()
       return undefined
     } catch (thrown) {
       const error = asRoostError(thrown)

@@ -64,7 +64,8 @@ export class Moves {
   /** Reports the entries that have made room, and that the merge has not removed because others have changed them. */
   async noteRemains(): Promise<void> {
     const { live, tally } = this.#dependencies
-    for (const [savedAs, path] of this.#aside) if (await live.lookAt({ path: savedAs })) tally.conflict(path, savedAs)
+    for (const [savedAs, path] of this.#aside)
+      if (await live.lookAt({ path: savedAs })) tally.conflict('displaced', path, savedAs)
   }
 
   #plan(): void {
@@ -128,7 +129,7 @@ export class Moves {
         if (source.entry.type === 'directory') directories.forget()
       }
       if (number > 0) {
-        tally.conflict(below(parent.path, move.to.name), target)
+        tally.conflict('changed', below(parent.path, move.to.name), target)
         this.#rename(move, { ...move.to, name })
       }
       const directory = this.#baseDirectory(move.to.directory)
@@ -232,10 +233,10 @@ export class Moves {
   /** Leaves an entry that the member may not move under its old name, if the branch has room for it there. */
   #takeBack(move: Move): boolean {
     const { now } = this.#trees
-    const { inode, from, to, type } = move
+    const { inode, from, type } = move
     const hasRoom = now.has(from.directory) && now.entry(from.directory, from.name) === undefined
     if (type === 'link' || !hasRoom || now.isWithin(from.directory, inode)) return false
-    this.#dependencies.tally.conflict(pathOf(now, to), pathOf(now, from))
+    this.#dependencies.tally.conflict('unmoved', pathOf(now, from))
     this.#rename(move, from)
     return true
   }

@@ -9,7 +9,7 @@ import {
   type MergeNote,
   type SetAsideBranch,
 } from '../../../overlay/index.ts'
-import { ROOT, type Catalog } from '../catalog/index.ts'
+import { ROOT, type Catalog, type ConflictKind } from '../catalog/index.ts'
 import {
   earlierVersions,
   nodeName,
@@ -42,6 +42,13 @@ const RETRY_MS_MAX = 600_000
 const UNREACHABLE_MS_MAX = 10_000
 /** How long a merge's conflicts and omissions are reported, and the replica's earlier versions of files are kept. */
 const REPORTED_MS = 7 * 86_400_000
+
+/** Describes what the conflicts without a copy have left out. */
+const OMISSIONS: Readonly<Partial<Record<ConflictKind, (path: string) => string>>> = {
+  removed: (path) => `the removal of ${path}, which the grid has changed`,
+  restored: (path) => `the grid's removal of ${path}, which this machine has changed`,
+  unmoved: (path) => `the renaming of ${path}`,
+}
 
 export interface SetAsideMergesDependencies {
   readonly host: DataHost
@@ -232,12 +239,9 @@ export class SetAsideMerges {
     // Other machines with the same changes would repeat them, and undo what people have done since.
     if (report.refused.length === 0)
       await volume.execute('done', { type: 'end-merge', source: id, lastIndex, lastTerm })
-    const undone = report.undoneRemovals.map(({ path, removedBy }) =>
-      removedBy === 'branch'
-        ? `the removal of ${path}, which the grid has changed`
-        : `the grid's removal of ${path}, which this machine has changed`,
-    )
-    const conflicts = new Map([...(before?.conflicts ?? []), ...report.conflicts].map((one) => [one.savedAs, one]))
+    const undone = report.conflicts.flatMap(({ kind, path }) => OMISSIONS[kind]?.(path) ?? [])
+    const copies = report.conflicts.flatMap(({ path, savedAs }) => (savedAs ? { path, savedAs } : []))
+    const conflicts = new Map([...(before?.conflicts ?? []), ...copies].map((one) => [one.savedAs, one]))
     return {
       id,
       lastIndex,

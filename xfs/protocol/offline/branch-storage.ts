@@ -1,12 +1,11 @@
 import { shape, type DefinedValue, type ShapeOf } from '../../../overlay/index.ts'
-import { catalogCommand, PATH_CHARS_MAX, signedAuthorizationShape } from '../catalog/index.ts'
+import { catalogCommand, CONFLICTS_COUNT_MAX, PATH_CHARS_MAX, signedAuthorizationShape } from '../catalog/index.ts'
 import type { VolumeId } from '../objects.ts'
 
 /** What a node stores about its offline work, and the port through which it does so. */
 
-/** How many inodes keep their offline numbers, and how many conflicts are remembered. The oldest are forgotten. */
+/** How many inodes keep their offline numbers. The oldest are forgotten. */
 export const ALIASES_COUNT_MAX = 100_000
-export const CONFLICTS_COUNT_MAX = 1_000
 
 const number = shape.integer()
 const path = shape.text(2 * PATH_CHARS_MAX)
@@ -34,7 +33,7 @@ export type Identity = ShapeOf<typeof identity>
 const alias = shape.record({ shown: identity, actual: identity })
 export type Alias = ShapeOf<typeof alias>
 
-const conflict = shape.record({
+const formerConflict = shape.record({
   path,
   /** The copy with this machine's version. A conflict with a removal may have none. */
   savedAs: shape.optional(path),
@@ -42,12 +41,13 @@ const conflict = shape.record({
   removed: shape.optional(shape.oneOf('here', 'elsewhere')),
   atMs: number,
 })
-export type Conflict = ShapeOf<typeof conflict>
+export type FormerConflict = ShapeOf<typeof formerConflict>
 
 /** What remains of a volume's merged branches. */
 export const mergedState = shape.record({
   aliases: shape.list(alias, ALIASES_COUNT_MAX),
-  conflicts: shape.list(conflict, CONFLICTS_COUNT_MAX),
+  /** What an earlier release has stored here. They stay until the volume lists them. */
+  conflicts: shape.list(formerConflict, CONFLICTS_COUNT_MAX),
 })
 export type MergedState = ShapeOf<typeof mergedState>
 

@@ -21,7 +21,7 @@ import {
   type Volumes,
 } from '../data/index.ts'
 import type { VolumeId } from '../objects.ts'
-import { CONFLICTS_COUNT_MAX, type Conflict, type MergedState } from './branch-storage.ts'
+import type { FormerConflict, MergedState } from './branch-storage.ts'
 import { InodeAliases } from './inode-aliases.ts'
 import { isBranchSerial, OfflineBranch } from './offline-branch.ts'
 import { isRepeatable, quorumNeededFor } from './offline-rules.ts'
@@ -59,7 +59,7 @@ export class OfflineVolume {
   branch: OfflineBranch | undefined
   /** The id of the volume to which the aliases and conflicts belong. */
   mergedId: VolumeId | undefined
-  conflicts: readonly Conflict[] = []
+  formerConflicts: readonly FormerConflict[] = []
   /** Why the last merge failed. */
   problem: RoostError | undefined
   readonly #dependencies: OfflineDependencies
@@ -91,7 +91,7 @@ export class OfflineVolume {
   restoreMerged(id: VolumeId, { aliases, conflicts }: MergedState): void {
     this.mergedId = id
     this.#aliases = new InodeAliases(aliases)
-    this.conflicts = conflicts
+    this.formerConflicts = conflicts
   }
 
   clientFor(member: Member): CatalogClient {
@@ -131,6 +131,15 @@ export class OfflineVolume {
         // A failed task would back off, and so miss the key's arrival.
         if (this.problem && !this.#awaitsKey(branch)) throw thrown
       }
+    })
+  }
+
+  /** Deletes the conflicts that an earlier release has stored, once the volume lists them. */
+  forgetFormerConflicts(): Promise<void> {
+    return this.#mutex.run('merge', async () => {
+      const state = { aliases: this.#aliases.all, conflicts: [] }
+      if (this.mergedId) await this.#dependencies.storage.saveMerged(this.mergedId, state)
+      this.formerConflicts = []
     })
   }
 
@@ -292,19 +301,16 @@ export class OfflineVolume {
     this.#closing = Promise.allSettled([closing]).then(() => (this.#closing = undefined))
     await this.#closing
     await closing
-    const counts = { changesCount: branch.changesCount, conflictsCount: merging.conflicts.length }
+    const counts = { changesCount: branch.changesCount, conflictsCount: merging.conflictsCount }
     host.log.info({ volume: this.name, ...counts }, 'this volume has a quorum again; merged the offline changes')
   }
 
-  #stateAfter(id: VolumeId, { moves, conflicts }: Reintegration, { isMounted, tip }: OfflineBranch): MergedState {
-    const atMs = Math.floor(this.#dependencies.host.runtime.wallMs)
+  #stateAfter(id: VolumeId, { moves }: Reintegration, { isMounted, tip }: OfflineBranch): MergedState {
     const isSame = id === this.mergedId
     const aliases = isSame ? this.#aliases : new InodeAliases()
-    const all = [...(isSame ? this.conflicts : []), ...conflicts.map((one) => ({ ...one, atMs }))]
-    const latest = new Map(all.map((one) => [one.savedAs ?? one.path, one]))
     return {
       aliases: aliases.after(isMounted ? moves : [], tip.volume!.nextInode).all,
-      conflicts: [...latest.values()].slice(-CONFLICTS_COUNT_MAX),
+      conflicts: isSame ? this.formerConflicts : [],
     }
   }
 

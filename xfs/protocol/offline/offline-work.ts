@@ -1,8 +1,8 @@
 import { RoostError, runTask, type DefinedValue } from '../../../overlay/index.ts'
-import type { Catalog } from '../catalog/index.ts'
 import { VOLUMES_KIND, type CatalogClient, type Member, type OfflineRouter } from '../data/index.ts'
 import { volumeNameOf } from '../objects.ts'
-import type { Conflict, DamagedWork } from './branch-storage.ts'
+import type { DamagedWork } from './branch-storage.ts'
+import { recordFormerConflicts } from './former-conflicts.ts'
 import { OfflineBranch } from './offline-branch.ts'
 import { OfflineVolume, type OfflineDependencies } from './offline-volume.ts'
 
@@ -14,8 +14,6 @@ import { OfflineVolume, type OfflineDependencies } from './offline-volume.ts'
 
 /** How often a node with a branch looks for the quorum. */
 const MERGE_MS = 2_000
-/** How long a conflict is reported if it has no copy, or if this node cannot see whether its copy still exists. */
-const UNCHECKED_CONFLICT_MS = 7 * 24 * 3_600_000
 const NAMED_COUNT_MAX = 8
 
 /** A volume's offline work on this node. */
@@ -26,8 +24,6 @@ export interface OfflineReport {
   readonly unmergedCount: number
   /** Why the changes have not merged, unless it is for want of a quorum. */
   readonly problem?: { readonly message: string; readonly hint: string }
-  /** The conflicts whose copies still exist. */
-  readonly conflicts: Conflict[]
   readonly damaged: Omit<DamagedWork, 'volume'>[]
 }
 
@@ -50,6 +46,23 @@ export class OfflineWork implements OfflineRouter {
       this.#of(volumeNameOf(stored.header.volume)).branch = OfflineBranch.reopen(host, storage, stored)
     this.#isLoaded = true
     if (branches.length > 0) this.#startMerging()
+  }
+
+  /** Moves the conflicts that an earlier release has stored on this node into their volumes, as the node's user. */
+  async recordFormerConflicts(userOf: (volume: string) => Promise<Member>): Promise<void> {
+    const { host, volumes } = this.#dependencies
+    const due = (): OfflineVolume[] => [...this.#volumes.values()].filter((one) => one.formerConflicts.length > 0)
+    const task = { name: 'former-conflicts', intervalMs: MERGE_MS, isQuiet: true, isWanted: () => due().length > 0 }
+    if (!task.isWanted()) return
+    await runTask(host, task, async (fail) => {
+      for (const one of due())
+        try {
+          await recordFormerConflicts(host, volumes.of(one.name), await userOf(one.name), one)
+          await one.forgetFormerConflicts()
+        } catch (thrown) {
+          fail(thrown, `volume ${one.name}`)
+        }
+    })
   }
 
   clientFor(name: string, member: Member): CatalogClient | undefined {
@@ -96,22 +109,15 @@ export class OfflineWork implements OfflineRouter {
     return [...new Set([...this.#volumes.keys(), ...damaged])]
       .sort()
       .map((name) => this.#reportOf(this.#of(name)))
-      .filter((one) => one.sinceMs !== undefined || one.conflicts.length + one.damaged.length > 0)
+      .filter((one) => one.sinceMs !== undefined || one.damaged.length > 0)
   }
 
-  #reportOf({ name, branch, problem, conflicts, mergedId }: OfflineVolume): OfflineReport {
-    const { volumes, host } = this.#dependencies
-    const catalog = branch?.tip ?? (volumes.of(name).group && volumes.replicaOf(name))
-    const remains = ({ savedAs, atMs }: Conflict): boolean =>
-      catalog && savedAs !== undefined
-        ? catalog.volume?.id === mergedId && exists(catalog, savedAs)
-        : host.runtime.wallMs - atMs < UNCHECKED_CONFLICT_MS
+  #reportOf({ name, branch, problem }: OfflineVolume): OfflineReport {
     return {
       volume: name,
       ...(branch && { sinceMs: branch.header.sinceMs }),
       unmergedCount: branch?.changesCount ?? 0,
       ...(problem && { problem: { message: problem.message, hint: remedyFor(name, problem) } }),
-      conflicts: conflicts.filter(remains),
       damaged: this.#damagedOf(name).map(({ path, reason }) => ({ path, reason })),
     }
   }
@@ -146,13 +152,4 @@ function remedyFor(name: string, { code, hint }: RoostError): string {
 
 function allows(command: DefinedValue): boolean {
   return (command as { readonly allowsOffline?: unknown }).allowsOffline === true
-}
-
-function exists({ tree, volume }: Catalog, path: string): boolean {
-  try {
-    return tree.find({ path }, volume?.owner ?? 0, { isLink: true }).inode !== undefined
-  } catch {
-    // Its directory is gone.
-    return false
-  }
 }

@@ -23,7 +23,7 @@ import {
   type Trees,
 } from '../merge/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
-import type { Alias, BranchStorage, Conflict, Identity, RefusedPart } from './branch-storage.ts'
+import type { Alias, BranchStorage, Identity, RefusedPart } from './branch-storage.ts'
 import type { Successor } from './inode-aliases.ts'
 import { isBranchInode, isBranchSerial, type OfflineBranch } from './offline-branch.ts'
 import { mayCopy, withReadRights } from './read-rights.ts'
@@ -58,7 +58,7 @@ interface Pass {
  * pass starts from that copy, and needs to know which live files it has become.
  */
 export class Reintegration {
-  readonly conflicts: Omit<Conflict, 'atMs'>[] = []
+  conflictsCount = 0
   readonly #dependencies: ReintegrationDependencies
   readonly #source: OfflineBranch
   readonly #volume: () => Volume
@@ -121,7 +121,7 @@ export class Reintegration {
     const passing = report.refused.find(({ code }) => PASSING.has(code))
     if (passing) throw new RoostError(passing.code, passing.reason)
     await this.#recover(branch, report.refused)
-    this.conflicts.push(...conflictsIn(report))
+    this.conflictsCount += report.conflicts.length
     this.#last = { tip, changesCount, branch, report, redirects, isTraced: isRemoved }
     if (this.#source.isMounted) await this.#trace(volume)
   }
@@ -250,19 +250,10 @@ export class Reintegration {
   }
 }
 
-/** Lists the conflict copies and the undone removals. A path that has both is listed once. */
-function conflictsIn({ conflicts, undoneRemovals }: MergeReport): Omit<Conflict, 'atMs'>[] {
-  const byPath = new Map<string, Omit<Conflict, 'atMs'>>(conflicts.map((one) => [one.path, one]))
-  for (const { path, removedBy } of undoneRemovals)
-    byPath.set(path, { ...byPath.get(path), path, removed: removedBy === 'branch' ? 'here' : 'elsewhere' })
-  return [...byPath.values()]
-}
-
 function refuseAll(branch: Branch, { code, message: reason }: RoostError): MergeReport {
   return {
     mergedCount: 0,
     conflicts: [],
-    undoneRemovals: [],
     refused: Array.from(branch.changedPaths(), (path) => ({ path, code, reason })),
   }
 }

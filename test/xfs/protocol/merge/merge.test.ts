@@ -57,12 +57,14 @@ const MERGED = {
 
 test('applies what only the branch has changed, and keeps both sides of a conflict', async () => {
   const volume = await DivergedVolume.begin(MIXED)
-  const { conflicts, undoneRemovals, refused } = await volume.merge()
+  const { conflicts, refused } = await volume.merge()
   expect(await volume.tree()).toEqual(MERGED)
-  expect([conflicts.map(({ path }) => path), refused]).toEqual([['/both.txt', '/x', '/y'], []])
-  const kept = { path: '/kept', removedBy: 'branch' }
-  expect(undoneRemovals).toEqual([{ path: '/back', removedBy: 'live' }, { path: '/c/f', removedBy: 'live' }, kept])
-  expect(await volume.merge()).toEqual({ mergedCount: 0, conflicts, undoneRemovals: [kept], refused })
+  expect([conflicts.map(({ kind, path }) => `${kind} ${path}`), refused]).toEqual([
+    ['restored /back', 'changed /both.txt', 'restored /c/f', 'changed /x', 'changed /y', 'removed /kept'],
+    [],
+  ])
+  const lasting = conflicts.filter(({ kind }) => kind !== 'restored')
+  expect(await volume.merge()).toEqual({ mergedCount: 0, conflicts: lasting, refused })
 })
 
 test('ends in the same state if it is interrupted after every commit', async () => {
@@ -107,7 +109,7 @@ test('compares every chunk, and numbers a conflict name that other contents have
     branch: (user) => user.put({ '/f': `${start}b` }),
     live: (user) => user.put({ '/f': `${start}l`, '/f.conflict-laptop': `${start}e` }),
   })
-  expect((await volume.merge()).conflicts).toEqual([{ path: '/f', savedAs: '/f.conflict-laptop-2' }])
+  expect((await volume.merge()).conflicts).toEqual([{ kind: 'changed', path: '/f', savedAs: '/f.conflict-laptop-2' }])
   expect(Object.values(await volume.tree()).map((text) => text.replace(start, ''))).toEqual(['l', 'e', 'b'])
 })
 

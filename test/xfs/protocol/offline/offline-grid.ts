@@ -1,7 +1,7 @@
 import type { PeerId } from '../../../../overlay/index.ts'
 import { Simulation } from '../../../../sim/engine/index.ts'
 import { FilesGrid, VOLUME, type FileDaemon } from '../../../../sim/files/index.ts'
-import type { VolumePolicy } from '../../../../xfs/protocol/index.ts'
+import type { Conflict, VolumePolicy } from '../../../../xfs/protocol/index.ts'
 
 const BOUND_MS = 30 * 60_000
 export const NEVER = new AbortController().signal
@@ -69,6 +69,11 @@ export class OfflineGrid {
 
   run<Result>(task: () => Promise<Result>): Promise<Result> {
     return this.simulation.runTask(task, BOUND_MS)
+  }
+
+  /** Lists the conflicts that a machine's user sees. */
+  async conflicts(number: number): Promise<readonly Conflict[]> {
+    return (await this.run(() => this.at(number).volume.query('conflicts', { type: 'conflicts', from: '' }))).conflicts
   }
 
   /** Cuts a machine off, once it has received what has been committed. */

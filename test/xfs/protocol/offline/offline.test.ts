@@ -38,14 +38,12 @@ test('a machine that is cut off reads and writes within seconds, across a restar
     new: 'old',
   })
   expect(offline.diskOf(1).branches.size).toBe(0)
-  expect(offline.at(1).offline.report()).toMatchObject([
-    { conflicts: [{ path: '/d/both.txt', savedAs: `/d/${copy}` }] },
-  ])
+  expect(await offline.conflicts(1)).toMatchObject([{ path: '/d/both.txt', other: { path: `/d/${copy}` } }])
   await offline.run(() =>
     offline.at(1).volume.execute('done', { type: 'remove', place: { path: `/d/${copy}` }, isDirectory: false }),
   )
   await offline.simulation.run(2_000)
-  expect(offline.at(1).offline.report()).toEqual([])
+  expect([offline.at(1).offline.report(), await offline.conflicts(1)]).toEqual([[], []])
 })
 
 test('a removal that loses to an edit is reported, and the version written before it is kept', async () => {
@@ -71,10 +69,10 @@ test('a removal that loses to an edit is reported, and the version written befor
   expect(await offline.run(() => readAll(offline.at(0)))).toEqual(files)
   await offline.reboot(1)
   await offline.simulation.run(15_000)
-  expect(offline.at(1).offline.report()[0]?.conflicts).toMatchObject([
-    { path: '/d/ref', removed: 'here', savedAs: `/d/${copy}` },
-    { path: '/d/back', removed: 'elsewhere' },
-    { path: '/d/kept', removed: 'here' },
+  expect(await offline.conflicts(1)).toMatchObject([
+    { path: '/d/back', kind: 'restored' },
+    { path: '/d/kept', kind: 'removed' },
+    { path: '/d/ref', kind: 'removed', other: { path: `/d/${copy}` } },
   ])
 })
 
@@ -163,7 +161,7 @@ test('a merge that reaches too few stores keeps the branch, and later goes on wi
   failing.mockRestore()
   await offline.heal()
   expect(await offline.run(() => readAll(offline.at(0)))).toEqual({ a: 'later', stuck: 'stuck' })
-  expect([recoveredOf(offline, 1), daemon.offline.report()]).toEqual([[], []])
+  expect([recoveredOf(offline, 1), daemon.offline.report(), await offline.conflicts(1)]).toEqual([[], [], []])
 })
 
 test('a merge that cannot delete its branch is repeated, and undoes nothing that was done since', async () => {
@@ -330,7 +328,7 @@ describe('a mount', () => {
       await offline.reboot(1)
       await offline.simulation.run(15_000)
       expect(await grow()).toEqual(expect.any(Number))
-      const { savedAs = '' } = offline.at(1).offline.report()[0]!.conflicts.at(-1)!
+      const savedAs = (await offline.conflicts(1)).at(-1)!.other!.path
       copies[savedAs.slice('/d/'.length)] = `${before}\0\0`
       expect(await offline.run(() => readAll(offline.at(0)))).toEqual({ ...copies, f: theirs })
       expect(await offline.run(() => stat(ROOT, savedAs))).toMatchObject({ inode })

@@ -85,7 +85,7 @@ test.for(Object.keys(RENAMES))('renaming %s keeps the inodes, wherever the merge
     })
     await offline.heal()
     expect(await as(0, describeTree), `step ${count}`).toEqual(expected)
-    expect([offline.at(1).offline.report(), offline.diskOf(1).recovered.size]).toEqual([[], 0])
+    expect([await offline.conflicts(1), offline.diskOf(1).recovered.size]).toEqual([[], 0])
   }
 })
 
@@ -108,7 +108,7 @@ test.for([
   })
   await offline.heal()
   expect(await as(0, describeTree)).toEqual(expected)
-  expect(offline.at(1).offline.report()).toEqual([])
+  expect(await offline.conflicts(1)).toEqual([])
 })
 
 test("a rename keeps the other side's chmod and edit", async () => {
@@ -150,7 +150,7 @@ test.for([
       await offline.heal()
       expect(await as(0, (user) => user.tree('/d')), `step ${count}`).toEqual(expected)
       expect(await as(0, (user) => user.look(own))).toMatchObject({ mode: 0o700 })
-      expect([offline.at(1).offline.report(), offline.diskOf(1).recovered.size]).toEqual([[], 0])
+      expect([await offline.conflicts(1), offline.diskOf(1).recovered.size]).toEqual([[], 0])
     }
   },
 )
@@ -164,7 +164,7 @@ test('a write during the merge follows a renamed directory into one that this si
   await offline.heal()
   const tree = await as(0, (user) => user.tree('/d'))
   expect(tree).toMatchObject({ '/d/c/e/f': 'f', '/d/c/e/new': 'two' })
-  expect([tree['/d/a/'], offline.at(1).offline.report()]).toEqual([undefined, []])
+  expect([tree['/d/a/'], await offline.conflicts(1)]).toEqual([undefined, []])
 })
 
 test('a chmod follows a file that the other side has renamed', async () => {
@@ -186,7 +186,7 @@ test('a new file does not follow its directory out of one that hides it, and tha
   await offline.heal()
   const tree = await as(0, (user) => user.tree('/d'))
   expect([tree['/d/a/own/empty/new'], tree['/d/out/new']]).toEqual(['new', undefined])
-  expect(offline.at(1).offline.report()).toMatchObject([{ conflicts: [{ path: '/d/a/own/empty' }] }])
+  expect(await offline.conflicts(1)).toMatchObject([{ path: '/d/a/own/empty' }])
 })
 
 test('a rename to a name that the other side has taken goes to a conflict name', async () => {
@@ -197,7 +197,7 @@ test('a rename to a name that the other side has taken goes to a conflict name',
   await offline.heal()
   const savedAs = `/d/c.conflict-${offline.idOf(1)}`
   expect(await as(2, (user) => user.tree('/d'))).toMatchObject({ '/d/c': 'live', [`${savedAs}/twin`]: 'edit' })
-  expect(offline.at(1).offline.report()).toMatchObject([{ conflicts: [{ path: '/d/c', savedAs }] }])
+  expect(await offline.conflicts(1)).toMatchObject([{ path: '/d/c', other: { path: savedAs } }])
 })
 
 test('a rename that the member may no longer make leaves the entry where it is', async () => {
@@ -207,7 +207,7 @@ test('a rename that the member may no longer make leaves the entry where it is',
   )
   await offline.heal()
   expect(await as(0, describeTree)).not.toHaveProperty(['/d/moved'])
-  expect(offline.at(1).offline.report()).toMatchObject([{ conflicts: [{ path: '/d/moved', savedAs: '/d/a/open' }] }])
+  expect(await offline.conflicts(1)).toMatchObject([{ kind: 'unmoved', path: '/d/a/open' }])
 })
 
 test('a save that keeps a backup still conflicts with an edit', async () => {

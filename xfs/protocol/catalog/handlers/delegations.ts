@@ -23,6 +23,7 @@ const VOLUME_WIDE: ReadonlySet<string> = new Set([
   'subtree',
   'keys',
   'make-snapshot',
+  'resolve-conflict',
   'set-policy',
   'trash',
   'undelete',
