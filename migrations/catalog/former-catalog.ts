@@ -19,7 +19,7 @@ const removedCommand = shape.union({
 })
 type RemovedCommand = ShapeOf<typeof removedCommand>
 
-/** A command in a log of formats 1 to 6. */
+/** A command in a log of formats 1 to 7. */
 export type FormerCommand = CatalogCommand | RemovedCommand
 
 export const formerCommand: Shape<FormerCommand> = (value, path) => {
@@ -29,7 +29,7 @@ export const formerCommand: Shape<FormerCommand> = (value, path) => {
 }
 
 /**
- * Applies commands to a catalog's rows exactly as formats 1 to 6 did. Replicas take snapshots at different positions, so
+ * Applies commands to a catalog's rows exactly as formats 1 to 7 did. Replicas take snapshots at different positions, so
  * any other result would make them diverge.
  */
 export class FormerCatalog extends Catalog {

@@ -1,19 +1,23 @@
-// The parts of a catalog whose rules were different in formats 1 to 5.
+// The parts of a catalog whose rules were different in formats 1 to 7.
 import {
+  AccessRules,
   CatalogState,
   Trash,
   Tree,
   type Access,
   type CatalogHost,
   type Inode,
-  type Lineage,
+  type Place,
   type Rows,
   type Trashed,
+  type Undeletion,
 } from '../../xfs/protocol/catalog/index.ts'
 import { formatOf } from './formats.ts'
+import { Lineage } from './lineage.ts'
 
 export class FormerState extends CatalogState {
   override readonly trash: Trash = new FormerTrash(this)
+  override readonly access: AccessRules = new FormerAccess(this)
 
   constructor(host: CatalogHost, rows: Rows) {
     super(host, rows, new FormerTree(rows))
@@ -24,9 +28,37 @@ export class FormerState extends CatalogState {
     return formatOf(this.rows) < 3 ? index : super.nextSerial(index)
   }
 
+  /** A snapshot obeyed only its own permissions. */
+  override selectTree(place: Place): { readonly tree: Tree; readonly place: Place } {
+    return this.snapshots.resolve(place) ?? { tree: this.tree, place }
+  }
+}
+
+/** Files had their own groups and ACLs, and clients limited the modes of copies. */
+class FormerAccess extends AccessRules {
+  readonly #state: CatalogState
+
+  constructor(state: CatalogState) {
+    super(state)
+    this.#state = state
+  }
+
+  override requireShareable(): void {}
+  override requireMovable(): void {}
+  override overwrite(): void {}
+  override restore(): void {}
+
   /** Before format 6, an entry of the trash came back with the permissions that it had had. */
-  override lineage(): Pick<Lineage, 'narrowed' | 'guardsOf'> {
-    return formatOf(this.rows) < 6 ? { narrowed: ({ inode }) => inode, guardsOf: () => [] } : super.lineage()
+  override undelete(trashed: Trashed, _by: number, isCopy: boolean): Undeletion {
+    const { rows, tree } = this.#state
+    const lineage = formatOf(rows) < 6 ? undefined : new Lineage(this.#state)
+    const { mode, type } = lineage?.narrowed(trashed) ?? trashed.inode
+    const guards = lineage?.guardsOf(trashed) ?? []
+    return {
+      isGuarded: trashed.guards !== undefined || guards.length > 0,
+      modeAt: (directory) =>
+        !isCopy && type !== 'link' && guards.some((guard) => !tree.isWithin(directory, guard)) ? mode & 0o7700 : mode,
+    }
   }
 }
 
@@ -48,6 +80,8 @@ class FormerTree extends Tree {
     this.#dropLaterFields(number)
   }
 
+  protected override share(): void {}
+
   /** Before format 6, any group bit in a new inode's mode counted as all three. */
   override inherit(directory: number, made: Pick<Inode, 'type' | 'mode'>): Access {
     const hasDefaults = this.inode(directory).defaults !== undefined && made.type !== 'link'
@@ -63,7 +97,7 @@ class FormerTree extends Tree {
   }
 }
 
-/** Before format 6, an entry recorded neither its directory nor what became of it. */
+/** An entry did not record who had removed it and, before format 6, neither its directory nor what became of it. */
 class FormerTrash extends Trash {
   readonly #rows: Rows
 
@@ -72,7 +106,7 @@ class FormerTrash extends Trash {
     this.#rows = state.rows
   }
 
-  protected override put(id: number, trashed: Trashed): void {
+  protected override put(id: number, { by: _by, ...trashed }: Trashed): void {
     const { directory: _directory, successor: _successor, remover: _remover, ...former } = trashed
     super.put(id, formatOf(this.#rows) < 6 ? former : trashed)
   }

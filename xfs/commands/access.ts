@@ -1,6 +1,7 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { loadMemberNames, resolveMemberId, RoostError, type MemberNames } from '../../overlay/index.ts'
 import type { FileChange, FileEntry } from '../service/index.ts'
+import { countText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { textOf } from './grid-path.ts'
 import { changeEach, type RightsOptions } from './owners.ts'
@@ -30,17 +31,33 @@ export async function access(
   ]
   const files: { readonly path: string; readonly entries: readonly string[] }[] = []
   const isChange = changes.length > 0 || removeDefault
+  let closedCount = 0
   await changeEach(output, grid, [path], options, async ({ location, entry: before, names }) => {
+    if (before.type === 'file' && names.length > 0 && isChange) {
+      const mode = fileModeAfter(before, changes)
+      if (mode !== before.mode) await grid.change(location.volume, { type: 'set', path: location.path, mode })
+      if (!(mode & 0o040) && changes.some((change) => gives(change, 'r'))) closedCount++
+      return
+    }
     const apply = (some: Change[]): Promise<FileEntry | undefined> =>
       grid.change(location.volume, { type: 'set-access', path: location.path, changes: some })
-    const skipsDefaults = recursive && before.type !== 'directory'
+    const hasDefaults = (removeAll ?? recursive) && isChange && (await grid.lookup(location)).defaults !== undefined
     // A command that removes the default ACL would ignore new default entries.
-    if (!skipsDefaults && (removeDefault || (removeAll && (await grid.lookup(location)).defaults)))
-      await apply([{ of: 'mask', isDefault: true }])
-    const wanted = changes.filter(({ isDefault }) => !(isDefault && skipsDefaults)).map((one) => changeFor(before, one))
+    const dropsDefaults = removeDefault ?? (removeAll && hasDefaults)
+    if (dropsDefaults) await apply([{ of: 'mask', isDefault: true }])
+    // The files of a directory have its default ACL.
+    const ofFiles = recursive && hasDefaults && !dropsDefaults ? changes.filter(isForMembers) : []
+    const wanted = [...ofFiles.map((one) => ({ ...one, isDefault: true })), ...changes].map((one) =>
+      changeFor(before, one),
+    )
     const entry = await (wanted.length === 0 ? grid.lookup(location) : apply(wanted))
     if (names.length === 0 || !isChange) files.push({ path: textOf(location), entries: accessText(entry!) })
   })
+  if (closedCount > 0)
+    output.progress(
+      `the mode of ${countText(closedCount, 'file')} withholds these rights; \`roost fs chmod g+r\` opens a file to its directory's group and ACL`,
+      'warning',
+    )
   // Files are handled concurrently.
   files.sort((one, other) => (one.path < other.path ? -1 : 1))
   output.document({ files })
@@ -49,6 +66,25 @@ export async function access(
     output.line(`# file: ${file.path}`)
     for (const entry of file.entries) output.line(withMemberName(entry, members))
   }
+}
+
+/** Returns the mode with which a file takes part in a recursive change. A private file stays private. */
+function fileModeAfter(file: FileEntry, changes: readonly TypedChange[]): number {
+  return changes.reduce((mode, change) => {
+    if (isForMembers(change)) return gives(change, 'w') && mode & 0o040 ? mode | 0o020 : mode
+    const { of, isDefault, rights } = changeFor(file, change)
+    if (isDefault || rights === undefined) return mode
+    const shift = of === 'owner' ? 6 : of === 'mask' ? 3 : 0
+    return (mode & ~(7 << shift)) | (rights << shift)
+  }, file.mode)
+}
+
+function isForMembers({ of, isDefault }: TypedChange): boolean {
+  return !isDefault && (of === 'member' || of === 'group')
+}
+
+function gives(change: TypedChange, right: 'r' | 'w'): boolean {
+  return isForMembers(change) && ((change.rights ?? 0) & bitsOf(right)) !== 0
 }
 
 function changeFor({ type, mode }: FileEntry, { hasConditionalX, ...change }: TypedChange): Change {

@@ -2,7 +2,7 @@ import { stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { Failures, inheritAccess, replaceEntry, TreeCopy, type Placement, type TreeEntry } from '../copy/index.ts'
+import { Failures, replaceEntry, TreeCopy, type Placement, type TreeEntry } from '../copy/index.ts'
 import { below } from '../protocol/index.ts'
 import type { TransferLocation, TransferReport } from '../service/index.ts'
 import { BandwidthLimit, type LimitOptions } from './bandwidth-limit.ts'
@@ -65,8 +65,7 @@ export async function put(
     const existing = path === to.path ? undefined : await volume.find(path, { isLink: true })
     const write = async (at: string): Promise<void> => {
       const replaced = at !== path && existing?.type === 'file' ? existing : undefined
-      tally.written(await volume.grid.write({ ...to, path: at }, bytes, replaced && { mode: 0o600 }))
-      if (replaced) await inheritAccess(volume, await volume.require(at), replaced, replaced.mode & 0o777)
+      tally.written(await volume.grid.write({ ...to, path: at }, bytes, replaced && { mode: replaced.mode & 0o777 }))
     }
     await (!existing || (await volume.canOverwrite(existing)) ? write(path) : replaceEntry(volume, existing, write))
     tally.file()

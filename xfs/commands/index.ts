@@ -15,7 +15,8 @@ export async function explainCheck(context: CommandContext, check: PluginCheck):
   return (await import('./damaged-files.ts')).nameDamaged(context, check)
 }
 
-export async function trials({ fetch }: CommandContext): Promise<readonly PluginCheck[]> {
-  const response = await fetch('http://roost/xfs/archives/test', { method: 'POST' })
-  return ((await response.json()) as { readonly checks: readonly PluginCheck[] }).checks
+export async function trials(context: CommandContext): Promise<readonly PluginCheck[]> {
+  const response = await context.fetch('http://roost/xfs/archives/test', { method: 'POST' })
+  const { checks } = (await response.json()) as { readonly checks: readonly PluginCheck[] }
+  return [...checks, ...(await (await import('./readers.ts')).closedFileChecks(context))]
 }

@@ -13,15 +13,15 @@ import { reachableVolumes, reportUnreachable } from './volume-list.ts'
 
 type Named = FileEntry & { readonly name: string }
 
-/** Implements `roost fs ls`: lists a directory, or all volumes if no path is given. */
+/** Implements `roost fs ls`: lists directories, or all volumes if no path is given. */
 export async function list(
   context: CommandContext,
-  path: string | undefined,
+  paths: readonly string[],
   { long }: { readonly long?: true },
 ): Promise<void> {
   const grid = new GridFiles(context)
   const { output } = context
-  if (path === undefined) {
+  if (paths.length === 0) {
     const listing = await grid.volumes()
     const reachable = reachableVolumes(listing)
     output.document(listing)
@@ -37,6 +37,33 @@ export async function list(
       output.progress('found no volumes on the reachable nodes; create one with `roost fs create NAME`')
     return
   }
+  // Resolve all paths first, so that a wrong one fails the command before it prints anything.
+  const listings = await Promise.all(paths.map((path) => listingOf(grid, path)))
+  if (output.json) {
+    const entries = async function* (): AsyncGenerator<Named & { readonly directory?: string }, void, void> {
+      for (const { entries: some, directory } of listings)
+        for await (const entry of some()) yield paths.length > 1 ? { ...entry, directory: textOf(directory) } : entry
+    }
+    if (output.list) return output.list('entries', entries())
+    const all: Named[] = []
+    for await (const entry of entries()) all.push(entry)
+    return output.document({ entries: all })
+  }
+  for (const [at, listing] of listings.entries()) {
+    if (paths.length > 1) output.line(`${at > 0 ? '\n' : ''}${nameText(textOf(listing.directory))}:`)
+    await (long ? printLong(context, grid, listing) : printNames(context, grid, listing))
+  }
+}
+
+interface Listing {
+  /** What the names are relative to. */
+  readonly directory: GridPath
+  /** Whether the entries are all those of `directory`. */
+  readonly isWhole: boolean
+  readonly entries: () => AsyncGenerator<Named, void, void>
+}
+
+async function listingOf(grid: GridFiles, path: string): Promise<Listing> {
   const locations = await expand(grid, [path])
   // Multiple matches may be in different directories, so show their paths from the root.
   const location = locations.length === 1 ? locations[0]! : { ...locations[0]!, path: '/' }
@@ -51,31 +78,31 @@ export async function list(
     else if (found.type === 'directory') yield* grid.list(location)
     else yield { name: nameOf(location), ...found }
   }
-  if (output.json) {
-    if (output.list) return output.list('entries', entries())
-    const all: Named[] = []
-    for await (const entry of entries()) all.push(entry)
-    return output.document({ entries: all })
-  }
-  if (!long && locations.length === 1 && found.type === 'directory')
-    for await (const names of grid.names(location)) {
+  const directory = found.type === 'directory' ? location : { ...location, path: posix.dirname(location.path) }
+  return { directory, isWhole: locations.length === 1 && found.type === 'directory', entries }
+}
+
+async function printNames({ output }: CommandContext, grid: GridFiles, listing: Listing): Promise<void> {
+  if (!listing.isWhole) for await (const { name } of listing.entries()) output.line(nameText(name))
+  else
+    for await (const names of grid.names(listing.directory)) {
       output.line(names.map(nameText).join('\n'))
       await output.printed?.()
     }
-  else if (!long) for await (const { name } of entries()) output.line(nameText(name))
-  else {
-    const directory = found.type === 'directory' ? location : { ...location, path: posix.dirname(location.path) }
-    const members = await loadMemberNames(context)
-    const rows: Record<string, string | number>[] = []
-    let isContinued = false
-    for await (const entry of entries()) {
-      if (rows.push(await row(grid, directory, entry, members)) < ROWS_COUNT_MAX) continue
-      output.table(rows.splice(0), COLUMNS, { isContinued })
-      isContinued = true
-      await output.printed?.()
-    }
-    if (rows.length > 0) output.table(rows, COLUMNS, { isContinued })
+}
+
+async function printLong(context: CommandContext, grid: GridFiles, { directory, entries }: Listing): Promise<void> {
+  const { output } = context
+  const members = await loadMemberNames(context)
+  const rows: Record<string, string | number>[] = []
+  let isContinued = false
+  for await (const entry of entries()) {
+    if (rows.push(await row(grid, directory, entry, members)) < ROWS_COUNT_MAX) continue
+    output.table(rows.splice(0), COLUMNS, { isContinued })
+    isContinued = true
+    await output.printed?.()
   }
+  if (rows.length > 0) output.table(rows, COLUMNS, { isContinued })
 }
 
 /** The number of rows of a long listing that are aligned together, which bounds its memory. */
@@ -91,7 +118,7 @@ async function row(
   const linkTarget =
     entry.type === 'link' ? (await grid.lookup(within(directory, entry.name), { isLink: true })).target : undefined
   return {
-    mode: modeText(entry),
+    mode: modeText(entry) + (hasAcl(entry) ? '+' : ''),
     links: entry.linksCount,
     owner: members.short(entry.owner),
     group: entry.group ?? '-',
@@ -99,6 +126,10 @@ async function row(
     modified: clockText(entry.modifiedMs, { hasSeconds: false }),
     name: nameText(linkTarget === undefined ? entry.name : `${entry.name} -> ${linkTarget}`),
   }
+}
+
+function hasAcl({ type, members = {}, defaults, ...listed }: FileEntry): boolean {
+  return listed.hasAcl ?? (type === 'directory' && (defaults !== undefined || Object.keys(members).length > 0))
 }
 
 /** Implements `roost fs stat`. Does not follow a final symbolic link. */

@@ -55,6 +55,7 @@ export async function changeGroup(
 ): Promise<void> {
   let limitedCount = 0
   const completeAcls = async (grid: GridFiles, { volume, path }: GridPath, entry: FileEntry): Promise<void> => {
+    if (entry.type !== 'directory') return
     const lists = [
       { mode: entry.mode, members: entry.members, isDefault: false },
       { ...entry.defaults, isDefault: true },
@@ -108,8 +109,11 @@ async function changePermissions(
   afterChange?: (grid: GridFiles, location: GridPath, entry: FileEntry) => Promise<void>,
 ): Promise<void> {
   const grid = new GridFiles(context)
-  const changedCount = await changeEach(context.output, grid, paths, options, async ({ location, entry }) => {
-    const changed = await grid.change(location.volume, { type: 'set', path: location.path, ...rightsOf(entry) })
+  const changedCount = await changeEach(context.output, grid, paths, options, async ({ location, entry, names }) => {
+    const rights = rightsOf(entry)
+    // The files in a directory have got its group with it.
+    if ('group' in rights && entry.type === 'file' && names.length > 0) return
+    const changed = await grid.change(location.volume, { type: 'set', path: location.path, ...rights })
     await afterChange?.(grid, location, changed!)
   })
   context.output.document({ changedCount })

@@ -16,7 +16,7 @@ export class Tally {
   #filesCount = 0
   #skippedCount = 0
   #stricterCount = 0
-  #lostListsCount = 0
+  #lostGroupsCount = 0
   #bytes = 0
   #expectedBytes = 0
   #hasSingleCopy = false
@@ -81,18 +81,17 @@ export class Tally {
     this.#stricterCount++
   }
 
-  lostLists(): void {
-    this.#lostListsCount++
+  lostGroup(): void {
+    this.#lostGroupsCount++
   }
 
   /** Says how many entries have stricter permissions than their sources, if any. `remedy` is how to widen them. */
   reportStricter(remedy = '`roost fs chmod`'): void {
-    const [kept, lost] = [this.#stricterCount, this.#lostListsCount].map((count) =>
+    const [kept, lost] = [this.#stricterCount, this.#lostGroupsCount].map((count) =>
       count === 0 ? undefined : `${count} ${count === 1 ? 'entry' : 'entries'}`,
     )
     if (kept) this.warn(`kept the volume's stricter permissions on ${kept}; to widen them, use ${remedy}`)
-    if (lost)
-      this.warn(`left out the rights of the source's group or ACL on ${lost}; to copy those, use \`roost fs cp -a\``)
+    if (lost) this.warn(`left out the source's group on ${lost}, because it is another volume's or you are not in it`)
   }
 
   warn(text: string): void {

@@ -8,7 +8,7 @@ import { GridFiles } from './grid-files.ts'
 import { gridPath, textOf, volumeOrPath, type GridPath } from './grid-path.ts'
 import { parseRetentionMs } from './quantities.ts'
 
-const REFUSAL_TEXT = 'it would be open to more members than before, or would displace an entry that is not yours'
+const REFUSAL_TEXT = 'it would displace an entry that is not yours'
 const JOURNAL_HINT = '; restore an SQLite journal by its own name before you open its database'
 
 export interface UndeleteOptions {
@@ -68,10 +68,15 @@ export async function purge(context: CommandContext, text: string, { id, recursi
 }
 
 function report({ output }: CommandContext, location: GridPath, result: Undeleted, options: UndeleteOptions): void {
-  const { restoredCount, movedAside, failures, otherCount, mayBeIncomplete } = result
+  const { restoredCount, narrowedCount, movedAside, failures, otherCount, mayBeIncomplete } = result
   const shown = (path: string): string => nameText(textOf({ ...location, path }))
   for (const { path, to } of movedAside) output.line(`kept the current ${shown(path)} as ${shown(to)}`)
   output.line(`restored ${countText(restoredCount, 'entry', 'entries')} at ${shown(location.path)}`)
+  if (narrowedCount > 0)
+    output.progress(
+      `closed ${countText(narrowedCount, 'entry', 'entries')} that would have been open to more members than before; see \`roost fs access\``,
+      'warning',
+    )
   if (otherCount > 0) {
     const unrestored = options.overwritten
       ? ''
@@ -98,11 +103,7 @@ function hintFor(code: string, volume: string): string {
       `raise the quota with \`roost fs policy ${volume} --quota SIZE\`, or remove files, and try again; ` +
       'if you remove the current version, choose the earlier one with --list and --id'
     )
-  if (code === 'EPERM')
-    return (
-      'if its directory was deleted and the new one is open to more members, close that with ' +
-      '`roost fs chmod 700` or move it away, and try again; or restore a copy elsewhere with --to'
-    )
+  if (code === 'EPERM') return 'restore a copy elsewhere with --to'
   if (code === 'EEXIST' || code === 'ENOTDIR') return 'move what is in the way, or choose a free path with --to'
   return 'remove the cause and try again; if you may only read the file, restore a copy elsewhere with --to'
 }

@@ -42,7 +42,7 @@ interface CopyTally {
   skip(path: string): void
   /** Reports an entry that keeps stricter permissions than its source has. */
   keptStricter?(): void
-  /** Reports an entry that loses rights, because it does not get the group or ACL that they were meant for. */
-  lostLists?(): void
+  /** Reports a directory that does not get its source's group. */
+  lostGroup?(): void
   warn(text: string): void
 }

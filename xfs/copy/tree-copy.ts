@@ -1,21 +1,20 @@
-import { posix } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
-import { below, databaseOfJournal, HardLinks, runConcurrently } from '../protocol/index.ts'
+import { below, databaseOfJournal, HardLinks, modelOf, runConcurrently } from '../protocol/index.ts'
 import type { CopyRules } from './copy-rules.ts'
 import { Deletion } from './deletion.ts'
 import { MountOverlap } from './mount-overlap.ts'
-import { hasSamePermissions, limitedBy, modeWithoutLists, staysReadable } from './narrowing.ts'
-import { requireUtf8 } from './raw-names.ts'
 import {
-  inheritAccess,
+  adaptedTo,
+  expectedMode,
+  hasSamePermissions,
   initialMode,
-  isRefusedMetadata,
+  inPlaceOf,
   metadataChanges,
-  overwriteFile,
-  replaceEntry,
-  unlock,
-} from './replace.ts'
-import type { Create } from './replace.ts'
+  staysReadable,
+  type MetadataRules,
+} from './metadata.ts'
+import { requireUtf8 } from './raw-names.ts'
+import { isRefusedMetadata, overwriteFile, replaceEntry, unlock, type Create } from './replace.ts'
 import { findJournals, moveJournalAside } from './stale-journals.ts'
 import { pairByName, relativeBelow, type FileCopier, type Placement, type Tree, type TreeEntry } from './tree.ts'
 
@@ -56,8 +55,6 @@ export class TreeCopy {
   readonly #hardLinks: HardLinks<Promise<FirstCopy | undefined>>
   /** The source inode that each destination file with several names stands for. */
   readonly #claims = new HardLinks<TreeEntry['inode']>()
-  /** The directory that holds the top of the copy, if `#dropsLists`. */
-  #above: TreeEntry | undefined
   #hasExtraneous = false
   #hasUnlisted = false
 
@@ -77,7 +74,6 @@ export class TreeCopy {
     if (this.#topPaths.has(top.path) || top.path.endsWith('/.') || this.#topPaths.has(top.path.replace(/[^/]*$/, '.')))
       this.#hardLinks.clear()
     this.#topPaths.add(top.path)
-    if (this.#dropsLists) this.#above = await this.#to.find(posix.dirname(top.path))
     if (top.source.type !== 'directory') {
       if (await this.#copyEntry(top)) await this.#lookForJournals(top)
       return
@@ -187,7 +183,7 @@ export class TreeCopy {
   async #open(item: Item): Promise<OpenDirectory> {
     const { source, path, existing, parent, isNamed } = item
     const { isDryRun, isExtended = false, isMove, tally } = this.#rules
-    const limited = this.#limited(item, { isReported: true })
+    const limited = this.#limited(item)
     let copy = existing?.type === 'directory' ? existing : undefined
     if (!copy) {
       const replaced = isNamed ? undefined : existing
@@ -195,12 +191,12 @@ export class TreeCopy {
       if (!isDryRun) {
         await this.#beginChange(parent)
         if (replaced) await this.#to.remove(replaced)
-        copy = await this.#to.makeDirectory(path, initialMode(this.#to, limited, isExtended))
+        copy = await this.#makeDirectory(source, path)
       }
       this.#rules.onChange?.(existing ? 'update' : 'create', item.relative, source)
     }
     if (parent) parent.pendingCount++
-    const opened: OpenDirectory = { ...item, source: limited, copy, pendingCount: 1 }
+    const opened: OpenDirectory = { ...item, copy, pendingCount: 1 }
     if (isMove && isExtended && !hasSamePermissions(source, limited)) {
       opened.isIncomplete = true
       tally.warn(
@@ -211,33 +207,37 @@ export class TreeCopy {
     return opened
   }
 
-  /** Whether modes are copied from one volume to another, or within one, without their groups and ACLs. */
-  get #dropsLists(): boolean {
-    return !this.#rules.isExtended && this.#copier.from.volume !== undefined && this.#to.volume !== undefined
+  /** Makes a directory. From one volume to another or within one, it has its source's group and ACLs. */
+  async #makeDirectory(source: TreeEntry, path: string): Promise<TreeEntry> {
+    const { isExtended, tally } = this.#rules
+    // An extended copy has already created the group in the other volume.
+    const volume = isExtended ? this.#to.volume : this.#copier.from.volume
+    const like = volume === undefined ? undefined : (modelOf(source, volume) ?? (isExtended ? { volume } : undefined))
+    const copy = await this.#to.makeDirectory(path, initialMode(this.#to, source), like)
+    if (!isExtended && this.#to.volume !== undefined && like?.group && like.group !== copy.group) tally.lostGroup?.()
+    return copy
+  }
+
+  #metadataRules(item: Item): MetadataRules {
+    const { isExtended = false, isMove, isMirror, widens = isExtended } = this.#rules
+    // A moved file takes the place of the old one, as after a rename. A directory keeps its other entries.
+    const isRenamed = isExtended && isMove && item.existing?.type !== 'directory'
+    if (this.#to.volume === undefined || item.source.type === 'link' || widens || isRenamed)
+      return { isExtended, kind: undefined }
+    return { isExtended, kind: isExtended ? 'restore' : isMirror ? 'mirror' : 'update' }
   }
 
   /** Returns the entry of a volume whose permissions limit those of the copy, if there is one. */
-  #limitOf({ source, existing }: Item): TreeEntry | undefined {
-    if (this.#to.volume === undefined || source.type === 'link') return undefined
-    return existing?.type === source.type ? existing : undefined
+  #limitOf(item: Item): TreeEntry | undefined {
+    return item.existing?.type === item.source.type && this.#metadataRules(item).kind ? item.existing : undefined
   }
 
-  /** Returns the source with the permissions that its copy may have. */
-  #limited(item: Item, { isReported = false } = {}): TreeEntry {
-    const { isExtended, isMove, widens = isExtended, tally } = this.#rules
-    const limit = this.#limitOf(item)
-    let { source } = item
-    if (this.#dropsLists && source.type !== 'link') {
-      const mode = modeWithoutLists(source, limit, item.parent ? item.parent.copy : this.#above)
-      if (isReported && mode !== source.mode) tally.lostLists?.()
-      source = { ...source, mode }
-    }
-    // A moved file takes the place of the old one, as after a rename. A directory keeps its other entries.
-    if (!limit || widens || (isExtended && isMove && source.type === 'file')) return source
-    const { limited, isStricter } = limitedBy(source, limit, this.#rules)
-    // A root is usually stricter than its source, and the advice to widen it would share the whole volume.
-    if (isReported && isStricter && limit.path !== '/') tally.keptStricter?.()
-    return limited
+  /** Returns the source as it will be in place of the existing entry. */
+  #limited(item: Item): TreeEntry {
+    const [{ source }, limit, rules] = [item, this.#limitOf(item), this.#metadataRules(item)]
+    if (!limit) return source
+    const wanted = rules.isExtended && this.#rules.isMove ? adaptedTo(source, limit) : source
+    return { ...inPlaceOf(source, limit), mode: expectedMode(this.#to, wanted, limit, rules) }
   }
 
   async #beginChange(directory: OpenDirectory | undefined): Promise<void> {
@@ -257,8 +257,8 @@ export class TreeCopy {
       // Changing a directory's entries has renewed its time.
       const current = changing || hadLeftovers ? { ...copy, modifiedMs: -1 } : copy
       try {
-        await this.#setMetadata(source, (await changing) ? { ...current, mode: copy.mode | 0o700 } : current)
-        if (copy === existing && !this.#hasMetadata(source, copy))
+        await this.#setMetadata(directory, (await changing) ? { ...current, mode: copy.mode | 0o700 } : current)
+        if (copy === existing && !this.#hasMetadata(directory, copy))
           this.#rules.onChange?.('metadata', directory.relative, source)
       } catch (thrown) {
         directory.isIncomplete = true
@@ -276,12 +276,15 @@ export class TreeCopy {
   }
 
   /** Recognises the common case of a repeated sync without starting a task. */
-  #isPlainlyUnchanged({ source, existing }: Item): boolean {
+  #isPlainlyUnchanged(item: Item): boolean {
+    const { source, existing } = item
     const { comparison, isMove } = this.#rules
     if (comparison !== 'time' || isMove || source.type !== 'file' || existing?.type !== 'file') return false
     if (existing.damagedAt !== undefined) return false
     const isSingle = source.linksCount === 1 && existing.linksCount === 1
-    return isSingle && source.sizeBytes === existing.sizeBytes && this.#hasMetadata(source, existing)
+    const isSame = isSingle && source.sizeBytes === existing.sizeBytes && this.#hasMetadata(item, existing)
+    if (isSame) this.#reportStricter(item, existing)
+    return isSame
   }
 
   /** Copies a file or a symbolic link. Returns whether that has put another file at the path. */
@@ -312,9 +315,8 @@ export class TreeCopy {
 
   async #link(item: Item, first: FirstCopy): Promise<void> {
     // The link replaces a file that may be closed to more members than the first copy is.
-    const isLimited = !hasSamePermissions(item.source, this.#limited(item))
-    const copy = isLimited && this.#limitOf(item) ? await this.#to.find(first.path) : undefined
-    if (copy) await this.#setMetadata(this.#limited({ ...item, source: copy }, { isReported: true }), copy)
+    const copy = this.#limited(item).mode === item.source.mode ? undefined : await this.#to.find(first.path)
+    if (copy) await this.#setMetadata({ ...item, source: this.#limited({ ...item, source: copy }) }, copy, 'restore')
     try {
       await this.#place(item, (path) => this.#to.makeHardLink(first.path, path))
     } catch (thrown) {
@@ -326,20 +328,16 @@ export class TreeCopy {
   }
 
   async #copyFirst(item: Item): Promise<FirstCopy> {
-    const { existing, path } = item
-    const source = this.#limited(item, { isReported: true })
+    const { source, existing, path } = item
     if (existing && this.#claim(item, existing) && (await this.#hasContents(source, existing))) {
-      if (await this.#setMetadata(source, existing)) this.#rules.onChange?.('metadata', item.relative, source)
+      if (await this.#setMetadata(item, existing)) this.#rules.onChange?.('metadata', item.relative, source)
       return { path, inode: existing.inode }
     }
     const create: Create = async (at) => {
-      const replaced = at === path || this.#rules.isExtended ? undefined : this.#limitOf(item)
-      const mode = replaced ? 0o600 : initialMode(this.#to, source, this.#rules.isExtended === true)
-      let copy = await (source.type === 'link'
+      const copy = await (source.type === 'link'
         ? this.#to.makeLink(at, source.target ?? '')
-        : this.#copier.copy(item.source, at, mode))
-      if (copy && replaced) copy = await inheritAccess(this.#to, copy, replaced, this.#to.modeFor(source, replaced))
-      if (copy) await this.#setMetadata(source, copy)
+        : this.#copier.copy(source, at, initialMode(this.#to, this.#limited(item))))
+      if (copy) await this.#setMetadata(item, copy)
     }
     await this.#place(item, create, { isWrite: source.type === 'file' })
     return { path }
@@ -347,9 +345,9 @@ export class TreeCopy {
 
   /** Reports whether an existing file may serve as the copy. Two different sources cannot share one inode. */
   #claim(item: Item, existing: TreeEntry): boolean {
-    const [source, { isNamed }] = [this.#limited(item), item]
+    const { source, isNamed } = item
     if (existing.linksCount === 1 || isNamed || this.#rules.replaces === 'nothing') return true
-    if (existing.type === 'directory' || (source.linksCount === 1 && !this.#hasMetadata(source, existing))) return false
+    if (existing.type === 'directory' || (source.linksCount === 1 && !this.#hasMetadata(item, existing))) return false
     const claimant = this.#claims.take(existing)
     if (claimant === undefined) this.#claims.add(existing, source.inode)
     return (claimant ?? source.inode) === source.inode
@@ -404,14 +402,25 @@ export class TreeCopy {
     )
   }
 
-  #hasMetadata(source: TreeEntry, copy: TreeEntry): boolean {
-    return metadataChanges(this.#to, source, copy, this.#rules.isExtended === true) === undefined
+  #hasMetadata(item: Item, copy: TreeEntry): boolean {
+    return metadataChanges(this.#to, this.#limited(item), copy, this.#metadataRules(item)) === undefined
+  }
+
+  #reportStricter(item: Item, copy: TreeEntry): void {
+    const rules = this.#metadataRules(item)
+    // A root is usually stricter than its source, and the advice to widen it would share the whole volume.
+    if (!rules.kind || copy.path === '/' || !(rules.isExtended || this.#limitOf(item))) return
+    const limited = this.#limited(item)
+    const isStricter = (item.source.mode & ~expectedMode(this.#to, limited, copy, rules) & 0o077) !== 0
+    const hasOwnSharing = rules.isExtended && copy.type === 'directory' && !hasSamePermissions(item.source, limited)
+    if (isStricter || hasOwnSharing) this.#rules.tally.keptStricter?.()
   }
 
   /** Gives a copy the metadata of its source. Returns false if it had it already. */
-  async #setMetadata(source: TreeEntry, copy: TreeEntry): Promise<boolean> {
+  async #setMetadata(item: Item, copy: TreeEntry, kind = this.#metadataRules(item).kind): Promise<boolean> {
     const { isExtended = false, isDryRun, isMirror, tally } = this.#rules
-    const changes = metadataChanges(this.#to, source, copy, isExtended)
+    const changes = metadataChanges(this.#to, this.#limited(item), copy, { isExtended, kind })
+    this.#reportStricter(item, copy)
     if (changes && !isDryRun)
       await this.#to.setMetadata(copy, changes).catch((thrown: unknown) => {
         if (!isRefusedMetadata(thrown)) throw thrown

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
-import { below } from '../protocol/index.ts'
+import { below, type DirectoryModel } from '../protocol/index.ts'
 import type { FileMetadata, SubtreeEntry } from '../service/trees/index.ts'
 
 /** An entry of a volume, a local disk or a remote host. The type `special` covers sockets, pipes and devices. */
@@ -38,7 +38,8 @@ export interface Tree {
   find(path: string, options?: { readonly isLink: boolean }): Promise<TreeEntry | undefined>
   /** Yields a directory's entries, sorted by name, in bounded memory. */
   list(directory: TreeEntry): AsyncGenerator<TreeEntry, void, void>
-  makeDirectory(path: string, mode: number): Promise<TreeEntry>
+  /** Only a volume uses `like`. */
+  makeDirectory(path: string, mode: number, like?: DirectoryModel): Promise<TreeEntry>
   makeLink(path: string, target: string): Promise<TreeEntry>
   makeHardLink(existing: string, path: string): Promise<void>
   /** Renames an entry, replacing anything at `to` except a directory. */
@@ -98,39 +99,4 @@ export function relativeBelow(directory: string, name: string): string {
 /** Returns an unused hidden path in the same directory. */
 export function temporaryBeside(path: string): string {
   return below(posix.dirname(path), `.roost-${randomUUID()}.part`)
-}
-
-/**
- * Returns the mode that an entry of a volume gets from a source that brings no ACL. If the entry has one, the copy may
- * close access, but otherwise leaves it to the ACL, whose mask the group bits are.
- */
-export function copiedMode(sourceMode: number, copy?: { readonly mode: number; readonly members?: unknown }): number {
-  if (!copy?.members) return sourceMode
-  // The catalog lets a new file inherit the whole default mask, even if the file is not a program.
-  const mask = sourceMode & 0o070 ? (sourceMode & 0o111 ? 0o070 : 0o060) : 0
-  const mode = (sourceMode & ~0o077) | (copy.mode & (mask | (sourceMode & 0o007)))
-  return copy.mode & 0o100 ? mode : executableByReaders(mode, sourceMode)
-}
-
-/**
- * Returns the mode with which `source` updates an entry of a volume without giving other members more access. If the
- * source is closed to the group or to others, so is the result. A mirror also loses single rights that its source lacks,
- * except those that were given to a group or an ACL.
- */
-export function keptMode(
-  { type, mode }: Pick<TreeEntry, 'type' | 'mode'>,
-  existing: Pick<TreeEntry, 'mode' | 'members' | 'group'>,
-  isMirror = false,
-): number {
-  const open = (mode & 0o070 ? 0o070 : 0) | (mode & 0o007 ? 0o007 : 0)
-  const limit = isMirror ? (mode & 0o077) | ((existing.members ?? existing.group) ? open & 0o070 : 0) : open
-  const kept = (mode & ~0o077) | (existing.mode & limit)
-  // The sticky bit stops those who can write from removing each other's entries.
-  if (type === 'directory') return kept & 0o022 ? kept | (existing.mode & 0o1000) : kept
-  return mode & 0o111 ? executableByReaders(kept, mode) : kept & ~0o011
-}
-
-/** Adds the execute bits that `sourceMode` has for the group and for others, if they can read the file anyway. */
-function executableByReaders(mode: number, sourceMode: number): number {
-  return mode | (sourceMode & 0o011 & (mode >> 2))
 }

@@ -2,7 +2,6 @@ import { constants } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asRoostError } from '../../overlay/index.ts'
 import { FILE_TYPE, type Metadata } from '../protocol/index.ts'
-import { AccessHeirs } from './access-heirs.ts'
 import { STATUS_NAME, type MountStatus } from './control/index.ts'
 import { extendedAttributes } from './extended-attributes.ts'
 import { Descriptions, DirectoryLocks, FileTable, LockTable, type OpenFile } from './files/index.ts'
@@ -27,6 +26,7 @@ import type { RecoveredFile } from './journal/index.ts'
 import { Listings } from './listings.ts'
 import { isDirectory, Namespace, type NewInode } from './namespace.ts'
 import { ReachedInodes } from './reached-inodes.ts'
+import { keepingRootClosed } from './root-mode.ts'
 import { Removers } from './removers.ts'
 import { hasSeveralNames, writable, type Caller, type Inode, type Name, type Session } from './session/index.ts'
 
@@ -63,7 +63,6 @@ export class FileSystem {
   readonly #interrupts = new Map<bigint, AbortController>()
   readonly #descriptions: Descriptions
   readonly #namespace: Namespace
-  readonly #heirs: AccessHeirs
   readonly #listings: Listings
   readonly #reached: ReachedInodes
   readonly #removers = new Removers()
@@ -78,8 +77,7 @@ export class FileSystem {
     this.#locks = new LockTable(session, this.#files)
     this.#directoryLocks = new DirectoryLocks(session, this.#files, this.#locks)
     this.#descriptions = new Descriptions(session, kernel, this.#files, this.#locks)
-    this.#heirs = new AccessHeirs(session, this.#files)
-    this.#namespace = new Namespace(session, this.#files, this.#heirs)
+    this.#namespace = new Namespace(session, this.#files)
     this.#listings = new Listings(session, (inode) => this.#attributesOf(inode))
     this.#reached = new ReachedInodes(session, this.#files, this.#listings)
     session.cache.pin(root)
@@ -196,11 +194,8 @@ export class FileSystem {
         if (dropsPrivileges) await this.#dropPrivileges(inode)
         const { uid: _uid, gid: _gid, ...unowned } = metadata
         const wanted: Metadata = this.#ownership.isShared ? metadata : unowned
-        const limited = wanted.mode !== undefined && {
-          mode: await this.#heirs.beforeChmod(inode, wanted.mode, pid),
-        }
-        if (Object.keys(wanted).length > 0) await this.#namespace.setMetadata(inode, { ...wanted, ...limited })
-        if (wanted.modifiedMs !== undefined) await this.#heirs.afterTimeSet(inode)
+        if (Object.keys(wanted).length > 0)
+          await this.#namespace.setMetadata(inode, keepingRootClosed(session, inode, wanted))
         return attributesReply(this.#attributesOf(inode, this.#files.replacedAt(node)))
       },
       readlink: async (_, { node, pid }) => {
@@ -224,7 +219,7 @@ export class FileSystem {
       const [from, to] = [this.#nameIn(header.node, name), this.#nameIn(toNode, toName)]
       await this.#admit(header, (caller) => namespace.checkPaths(caller, from, to))
       for (const place of [from, to]) this.#removers.forget(place)
-      return namespace.rename(from, to, flags === RENAME_NOREPLACE, header.pid)
+      return namespace.rename(from, to, flags === RENAME_NOREPLACE)
     }
     const remove = async (header: Header, name: string, isRmdir: boolean): Promise<void> => {
       const place = this.#nameIn(header.node, name)
@@ -237,11 +232,7 @@ export class FileSystem {
       return listings.read(body, isPlus)
     }
     return {
-      mkdir: async ({ name, mode }, header) => {
-        const inode = await this.#create(header, name, { mode: FILE_TYPE.directory | mode })
-        this.#heirs.noteDirectoryMade(inode.id, mode, header.pid)
-        return entryReply(this.#attributesOf(inode))
-      },
+      mkdir: ({ name, mode }, header) => make(header, name, { mode: FILE_TYPE.directory | mode }),
       mknod: ({ name, mode, device }, header) => make(header, name, { mode, ...(device > 0 && { device }) }),
       symlink: ({ name, target }, header) => make(header, name, { mode: FILE_TYPE.link | 0o777, target }),
       link: async ({ fromNode, name }, { node, pid }) => {
@@ -258,7 +249,6 @@ export class FileSystem {
           const id = this.#idOf(header.node)
           const [handle, inode] = [await listings.open(id, checkPath), this.#session.cache.get(id)]
           if (inode) this.#directoryLocks.opened(handle, inode, header.pid)
-          this.#heirs.noteDirectoryOpened(id, header.pid)
           return openReply(handle)
         }),
       readdir: (body, header) => list(body, header, false),
@@ -284,7 +274,6 @@ export class FileSystem {
             throw errnoOf(thrown) === 'EEXIST' && !(flags & constants.O_EXCL) ? new FuseError('ESTALE') : thrown
           },
         )
-        await this.#heirs.afterCreate(inode, header.pid)
         const opened = await descriptions.openNew(inode, flags)
         return [entryReply(this.#attributesOf(inode)), opened]
       },
@@ -293,7 +282,6 @@ export class FileSystem {
           const id = this.#idOf(header.node)
           if (dropsPrivileges)
             await this.#dropPrivileges(this.#session.cache.get(id) ?? (await this.#session.inode(id)))
-          if ((flags & constants.O_WRONLY) === 0) this.#heirs.noteRead(id, header.pid)
           return descriptions.open(header.node, flags, checkPath, interrupt)
         }),
       read: (body) => descriptions.read(body),

@@ -1,5 +1,4 @@
 import { FILE_TYPE, type Metadata, type MountChange, type Stat } from '../protocol/index.ts'
-import type { AccessHeirs } from './access-heirs.ts'
 import { withMetadata, type FileTable } from './files/index.ts'
 import { errnoOf } from './fuse/index.ts'
 import { writable, type Caller, type Inode, type Name, type Session } from './session/index.ts'
@@ -10,10 +9,8 @@ export type NewInode = Pick<Stat, 'mode' | 'uid' | 'gid' | 'device'> & { readonl
 export class Namespace {
   readonly #session: Session
   readonly #files: FileTable
-  readonly #heirs: AccessHeirs
 
-  constructor(session: Session, files: FileTable, heirs: AccessHeirs) {
-    this.#heirs = heirs
+  constructor(session: Session, files: FileTable) {
     this.#session = session
     this.#files = files
   }
@@ -69,7 +66,7 @@ export class Namespace {
     await this.#removeName(place, { type: 'remove', place, isDirectory, ...(remover !== undefined && { remover }) })
   }
 
-  async rename(from: Name, to: Name, isExclusive: boolean, thread: number): Promise<void> {
+  async rename(from: Name, to: Name, isExclusive: boolean): Promise<void> {
     const { cache, delegation, writeBehind } = this.#session
     // Another client may have replaced the source, and then the names in a delegated target would be wrong.
     if (delegation.namesIn(to.at) && !delegation.namesIn(from.at)) delegation.end()
@@ -79,9 +76,7 @@ export class Namespace {
     // A file whose deferred save has failed is missing. Report the reason, and not `ENOENT`.
     await writeBehind.drain()
     writeBehind.report()
-    await this.#heirs.beforeRename(id, from, to, thread)
     await this.#removeName(to, { type: 'rename', from, to, isExclusive })
-    this.#heirs.noteRenamed(id, from, thread)
     cache.deleteName(from)
     delegation.namesIn(from.at)?.delete(from.path)
     this.#setName(to, id)
@@ -93,7 +88,6 @@ export class Namespace {
   async setMetadata(inode: Inode, metadata: Metadata): Promise<void> {
     const session = this.#session
     const change = { type: 'set', place: writable(inode.id), atMs: Date.now(), metadata } as const
-    if (metadata.mode !== undefined) Object.assign(inode, { ownMode: metadata.mode, former: undefined })
     await session.writeBehind.makeRoom()
     const file = this.#files.get(inode.id)
     // Programs set the mode and times of a file before they close it, and one commit can carry it all.

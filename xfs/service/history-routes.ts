@@ -40,6 +40,9 @@ const undeleteSchema = z.object({
 })
 const undeletedSchema = z.object({
   restoredCount: count,
+  narrowedCount: count.openapi({
+    description: 'Those that have lost permissions, so that no more members can use them.',
+  }),
   movedAside: z.array(z.object({ path, to: path })).openapi({ description: 'Current files that were in the way.' }),
   failures: z.array(z.object({ path, code: z.string() })),
   otherCount: count.openapi({ description: 'The number of other paths below this one that are in the trash.' }),

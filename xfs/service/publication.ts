@@ -1,9 +1,7 @@
 import { posix } from 'node:path'
-import { isDeepStrictEqual } from 'node:util'
 import type { Publishing } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
-import { posixError, type Entry, type FileWriter, type VolumeSession } from '../protocol/index.ts'
-import { writeAccess } from './trees/index.ts'
+import { modelOf, posixError, type Entry, type FileWriter, type VolumeSession } from '../protocol/index.ts'
 
 /** The extended attribute that records the attempt number and publisher of a published directory. */
 const PUBLISHED_ATTRIBUTE = 'roost.published'
@@ -32,9 +30,8 @@ export async function publish(volume: VolumeSession, writer: FileWriter, publish
   try {
     // Remove anything left over from a crash.
     await removeAll(volume, temporaryPath)
-    await makeDirectory(volume, temporaryPath)
     const replaced = before ? directory : await movedAway(volume, parent, prefix)
-    if (replaced !== undefined) await copyAccess(volume, replaced, temporaryPath)
+    await makeDirectory(volume, temporaryPath, replaced === undefined ? undefined : await lookup(volume, replaced))
     await write(volume, writer, { ...publishing, directory: temporaryPath })
     await swapIn(volume, temporaryPath, publishing)
   } catch (thrown) {
@@ -73,17 +70,6 @@ async function movedAway(volume: VolumeSession, parent: string, prefix: string):
   const { entries } = await volume.query('entries', { type: 'list', place: { path: parent }, after: prefix })
   const former = entries.findLast(({ name }) => name.startsWith(prefix) && name.endsWith(FORMER_SUFFIX))
   return former && posix.join(parent, former.name)
-}
-
-/** Gives a new directory the permissions of the one that it will replace. */
-async function copyAccess(volume: VolumeSession, from: string, to: string): Promise<void> {
-  const [old, made] = [await lookup(volume, from), await lookup(volume, to)]
-  if (!old || !made) return
-  const listsOf = ({ group, members, defaults }: Entry): unknown => [group, members, defaults]
-  const [place, mode] = [{ path: to }, old.mode | 0o700]
-  if (!isDeepStrictEqual(listsOf(old), listsOf(made))) await writeAccess(volume, place, made, old)
-  else if (mode === made.mode) return
-  await volume.execute('entry', { type: 'set', place, mode })
 }
 
 async function write(volume: VolumeSession, writer: FileWriter, publishing: Publishing): Promise<void> {
@@ -172,11 +158,14 @@ export async function makeDirectories(volume: VolumeSession, path: string): Prom
   await makeDirectory(volume, path)
 }
 
-/** Creates a directory, and tolerates another publisher creating it concurrently. */
-async function makeDirectory(volume: VolumeSession, path: string): Promise<void> {
-  await volume.execute('entry', { type: 'make-directory', place: { path }, mode: 0o755 }).catch((thrown: unknown) => {
-    if (asRoostError(thrown).code !== 'EEXIST') throw thrown
-  })
+/** Creates a directory with the permissions of any that it will replace, unless another publisher has just done so. */
+async function makeDirectory(volume: VolumeSession, path: string, old?: Entry): Promise<void> {
+  const access = old && { mode: old.mode | 0o700, like: modelOf(old, volume.name) ?? { volume: volume.name } }
+  await volume
+    .execute('entry', { type: 'make-directory', place: { path }, mode: 0o755, ...access })
+    .catch((thrown: unknown) => {
+      if (asRoostError(thrown).code !== 'EEXIST') throw thrown
+    })
 }
 
 function unlessAbsent(thrown: unknown): undefined {

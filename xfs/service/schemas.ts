@@ -72,6 +72,7 @@ export const volumeSchema = z
       .openapi({ description: 'Whether fewer copies suffice while no other store is up.' }),
     trashBytes: count.optional().openapi({ description: 'The size of the files in the trash.' }),
     snapshotBytes: count.optional().openapi({ description: 'The size of the versions that only snapshots keep.' }),
+    hasClosedFiles: z.boolean().optional().openapi({ description: 'Whether the upgrade to 0.5 has closed any files.' }),
     wantedCopiesCount: count
       .optional()
       .openapi({ description: 'The number of copies that the volume will reach as stores join, if that is more.' }),
@@ -169,6 +170,7 @@ export const entrySchema = z
       .optional()
       .openapi({ description: 'Set in the reply to a write whose data reached only one machine.' }),
     attributes: attributes.optional().openapi({ description: 'User-defined attributes. Omitted from listings.' }),
+    hasAcl: z.boolean().optional().openapi({ description: 'Set in listings for a directory that has an ACL.' }),
     members: members.optional().openapi({
       description:
         "ACL entries by member id, with the file's group under `group`. The mode's group bits are the mask. Omitted from listings.",
@@ -287,7 +289,21 @@ const change = <Type extends string, Fields extends z.core.$ZodLooseShape>(type:
   z.object({ type: z.literal(type), ...fields })
 
 const namings = [
-  change('make-directory', { path, mode: mode.optional() }),
+  change('make-directory', {
+    path,
+    mode: mode.optional(),
+    like: z
+      .object({
+        volume: text.max(64),
+        group: text.max(32).optional(),
+        members: members.optional(),
+        defaults: z.object({ mode, members }).optional(),
+      })
+      .optional()
+      .openapi({
+        description: 'The volume, group and ACLs of the directory that this is a copy of. It inherits none.',
+      }),
+  }),
   change('make-link', { path, target: text.min(1).max(4_096) }),
   change('link', { from: path, to: path }),
   change('rename', { from: path, to: path }),

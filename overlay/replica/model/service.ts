@@ -87,8 +87,8 @@ export interface ServiceMigration<Command, Reply> {
   readonly format: number
   /** Validates a command that was logged in an earlier format. */
   readonly command: Shape<Command>
-  /** Applies such a command as the release that logged it did. */
-  apply(command: Command, context: ApplyContext): Reply
+  /** Applies such a command as the release that logged it did. `format` is the group's at that entry. */
+  apply(command: Command, context: ApplyContext, format: number): Reply
   /** Converts the state. It must be deterministic, and must not throw. */
   run(): void
 }

@@ -149,7 +149,7 @@ export class StateMachine {
   }
 
   /** Reads and applies logged commands: the service, or its migration until that has run. */
-  get #rules(): Pick<AnyService, 'command' | 'apply'> {
+  get #rules(): Pick<NonNullable<AnyService['migration']>, 'command' | 'apply'> {
     const { migration } = this.#service
     return migration && this.#format < migration.format ? migration : this.#service
   }
@@ -182,14 +182,8 @@ export class StateMachine {
   }
 
   #applyCommand(command: unknown, peer: PeerId, index: number): Result {
-    return resultOf(() =>
-      this.#rules.apply(command, {
-        index,
-        atMs: this.#atMs,
-        peer,
-        ...(index <= this.#storedIndex && { isReplay: true }),
-      }),
-    )
+    const context = { index, atMs: this.#atMs, peer, ...(index <= this.#storedIndex && { isReplay: true }) }
+    return resultOf(() => this.#rules.apply(command, context, this.#format))
   }
 }
 

@@ -33,6 +33,7 @@ class Publisher {
   }
 
   readonly #volume = {
+    name: 'home',
     query: async (_type: string, query: CatalogQuery) => this.#step(() => this.kept.query(query)),
     execute: async (_type: string, command: CatalogCommand) => this.#step(() => this.kept.execute(command)),
   } as unknown as VolumeSession

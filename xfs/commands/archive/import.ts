@@ -3,12 +3,13 @@ import { collect } from '../../../lib/common/streams/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { asRoostError, EXIT, resolveMemberId, RoostError } from '../../../overlay/index.ts'
 import {
+  adaptedTo,
   displayName,
+  expectedMode,
   Failures,
   findJournals,
-  inheritAccess,
   initialMode,
-  limitedBy,
+  inPlaceOf,
   metadataChanges,
   moveJournalAside,
   overwriteFile,
@@ -18,7 +19,7 @@ import {
   type Described,
   type TreeEntry,
 } from '../../copy/index.ts'
-import { below, namesOf, runConcurrently, TARGET_CHARS_MAX, withoutSlash } from '../../protocol/index.ts'
+import { below, modelOf, namesOf, runConcurrently, TARGET_CHARS_MAX, withoutSlash } from '../../protocol/index.ts'
 import { volumeOrPath } from '../grid-path.ts'
 import { openLocalFile, openStandardInput, READ_BYTES, STDIN } from '../local-file.ts'
 import { REPEAT_WITH_ARCHIVE, Tally } from '../tally.ts'
@@ -178,32 +179,26 @@ class Import {
     if (existing?.type === 'directory') await unlock(this.#tree, existing)
     else {
       if (existing) await this.#tree.remove(existing)
-      await this.#tree.makeDirectory(path, initialMode(this.#tree, source, true))
+      const { volume } = this.#tree
+      // A directory that was exported from a volume inherits nothing.
+      const like =
+        owner === undefined ? modelOf({ members, defaults }, volume) : (modelOf(source, volume) ?? { volume })
+      await this.#tree.makeDirectory(path, initialMode(this.#tree, source), like)
     }
     this.#directories.set(path, this.#limited(source, existing))
   }
 
   /** Returns the source with permissions that do not widen access to `existing`. */
   #limited(source: Described, existing: TreeEntry | undefined): Described {
-    if (!isUpdate(source, existing)) return source
-    const isExtended = (source.owner ?? source.members ?? source.defaults) !== undefined
-    const wanted = isExtended ? this.#completed(source, existing) : source
-    if (this.#widens) return wanted
-    const { limited, isStricter } = limitedBy(wanted, existing, { isExtended })
-    if (isStricter && existing.path !== '/') this.#tally.keptStricter()
-    return limited
-  }
-
-  /** An entry that was exported from a volume has all its permissions. Any other takes those that it lacks from `copy`. */
-  #completed(source: Described, copy: TreeEntry): Described {
-    if (source.owner !== undefined) return source
-    return {
-      ...source,
-      owner: copy.owner,
-      group: copy.group,
-      defaults: source.defaults ?? copy.defaults,
-      ...(!source.members && { members: copy.members, mode: this.#tree.modeFor(source, copy) }),
-    }
+    if (!isUpdate(source, existing) || this.#widens) return source
+    const isExported = source.owner !== undefined
+    const wanted = isExported || source.members ? adaptedTo(source, existing) : source
+    const mode = expectedMode(this.#tree, wanted, existing, {
+      isExtended: true,
+      kind: isExported ? 'restore' : 'update',
+    })
+    if ((source.mode & ~mode & 0o077) !== 0 && existing.path !== '/') this.#tally.keptStricter()
+    return { ...inPlaceOf(source, existing), mode }
   }
 
   /** Forgets a directory that a file or link is about to replace, after the writes into it. */
@@ -244,14 +239,15 @@ class Import {
     const existing = await this.#tree.find(path, { isLink: true })
     const limited = this.#limited(source, existing)
     const create = async (at: string): Promise<void> => {
-      const replaces = at !== path && isUpdate(source, existing)
-      const inherits = replaces && limited.owner === undefined
-      const mode = replaces ? 0o600 : initialMode(this.#tree, source, true)
+      // Until it is known whether its directory has the same group and ACL, the file is private.
+      const mode = !existing && hasOwnSharing(source) ? 0o600 : initialMode(this.#tree, limited)
       const copy = await (type === 'link'
         ? this.#tree.makeLink(at, target)
         : this.#tree.write(at, bytes, { ...source, mode }).then((entry) => this.#tally.written(entry)))
       if (type === 'file') this.#firstVersion = Math.min(this.#firstVersion, copy.version ?? 0)
-      await this.#setMetadata(limited, inherits ? await inheritAccess(this.#tree, copy, existing, limited.mode) : copy)
+      const adapted = type === 'file' && hasOwnSharing(limited) ? adaptedTo(limited, copy) : limited
+      if (adapted.mode !== limited.mode) this.#tally.keptStricter()
+      await this.#setMetadata(adapted, copy)
     }
     if (!existing) await create(path)
     else if (type === 'file' && (await this.#tree.canOverwrite(existing)))
@@ -263,7 +259,16 @@ class Import {
 
   async #setMetadata(source: Described, copy: TreeEntry): Promise<void> {
     const isExtended = (source.owner ?? source.attributes ?? source.members ?? source.defaults) !== undefined
-    const changes = metadataChanges(this.#tree, this.#completed(source, copy), copy, isExtended)
+    // An entry that was exported from a volume has all its permissions. Any other keeps those that it has inherited.
+    const { owner, group, members, defaults } = copy
+    const inherited = source.owner === undefined && {
+      owner,
+      group,
+      members: source.members ?? members,
+      defaults: source.defaults ?? defaults,
+    }
+    const kind = hasOwnSharing(source) || this.#widens || source.type === 'link' ? undefined : 'update'
+    const changes = metadataChanges(this.#tree, { ...source, ...inherited }, copy, { isExtended, kind })
     if (changes) await this.#tree.setMetadata(copy, changes)
   }
 
@@ -339,6 +344,11 @@ function unsafe(name: string, reason: string): RoostError {
 
 function partsOf(name: string): string[] {
   return namesOf(name).filter((part) => part !== '.')
+}
+
+/** Reports whether an entry's group bits are meant for a known group or ACL, or for nobody. */
+function hasOwnSharing({ owner, members }: Described): boolean {
+  return owner !== undefined || members !== undefined
 }
 
 function isUpdate({ type }: Described, existing: TreeEntry | undefined): existing is TreeEntry {

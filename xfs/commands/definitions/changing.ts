@@ -64,7 +64,7 @@ export function registerChanging(fs: Command, context: CommandContext): void {
       (await import('../owners.ts')).changeOwner(context, owner, paths, options),
     )
   fs.command('chgrp')
-    .description('change the group of files')
+    .description('change the group of directories, and so of the files in them')
     .argument('<group>', 'a group of the volume that you belong to, or "" for no group')
     .argument('<paths...>', PATH)
     .option('-R, --recursive', 'change directories recursively')
@@ -80,10 +80,10 @@ export function registerChanging(fs: Command, context: CommandContext): void {
       (await import('../owners.ts')).group(context, volumeName(volume), words),
     )
   fs.command('acl')
-    .description('show or change access control lists, using getfacl and setfacl syntax')
+    .description('show or change the access control lists of directories, using getfacl and setfacl syntax')
     .argument('<path>', PATH)
     .argument('[entries...]', 'entries to set (user:NAME:rw, default:user:NAME:rwx, mask::r) or remove (-user:NAME)')
-    .option('-R, --recursive', 'include everything below a directory; the right X is x for directories and programs')
+    .option('-R, --recursive', 'include all directories below; w also adds g+w to the files that have g+r')
     .option('--remove-all', 'remove the ACL and the default ACL, like setfacl -b')
     .option('--remove-default', "remove a directory's default ACL")
     .allowUnknownOption()

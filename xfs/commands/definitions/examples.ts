@@ -40,6 +40,7 @@ const EXAMPLES: readonly string[] = [
   'ls',
   'ls -l home:/results',
   'stat home:/data.csv',
+  'access home:/shared/data.csv',
   'du home:/results',
   "find home:/results 'size > 1GiB && run == 7'",
   'where home:/data.csv',

@@ -7,12 +7,16 @@ import { PATH, wholeNumber } from './arguments.ts'
 export function registerReading(fs: Command, context: CommandContext): void {
   fs.command('ls')
     .alias('list')
-    .description('list a directory, or list all volumes if no path is given')
-    .argument('[path]', PATH)
-    .option('-l, --long', 'show mode, owner, size and modification time')
-    .action(async (path: string | undefined, options: { long?: true }) =>
-      (await import('../list.ts')).list(context, path, options),
+    .description('list directories, or list all volumes if no path is given')
+    .argument('[paths...]', PATH)
+    .option('-l, --long', 'show mode, owner, size and modification time; + marks a directory that has an ACL')
+    .action(async (paths: string[], options: { long?: true }) =>
+      (await import('../list.ts')).list(context, paths, options),
     )
+  fs.command('access')
+    .description('show who can read and change a file or directory, and why')
+    .argument('<path>', PATH)
+    .action(async (path: string) => (await import('../readers.ts')).showReaders(context, path))
   fs.command('stat')
     .description('show the metadata of a file, directory or symbolic link')
     .argument('<path>', PATH)

@@ -45,7 +45,7 @@ export class ParcelledUploads {
     await (this.#gathering ??= setImmediate().then(() => (this.#gathering = undefined)))
     const outcome = await this.#batches.add({ source, path, mode })
     if (outcome.mode === undefined) return undefined
-    return outcome.hasAcl ? this.#to.require(path) : { ...source, path, mode: outcome.mode }
+    return outcome.mode === (mode & 0o777) ? { ...source, path, mode: outcome.mode } : this.#to.require(path)
   }
 
   async #send(uploads: readonly Upload[]): Promise<Outcome[]> {

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { posix } from 'node:path'
 import { asRoostError, Batches, RoostError } from '../../../overlay/index.ts'
-import { copiedMode, temporaryBeside, type Tree, type TreeEntry } from '../../copy/index.ts'
+import { temporaryBeside, type Tree, type TreeEntry } from '../../copy/index.ts'
 import { volumeCipher } from '../../encryption/index.ts'
 import {
   below,
@@ -9,6 +9,7 @@ import {
   OBJECT_BYTES_MAX,
   safeName,
   SMALL_OBJECT_BYTES_MAX,
+  type DirectoryModel,
   type SmallFile,
 } from '../../protocol/index.ts'
 import type {
@@ -148,8 +149,8 @@ export class VolumeTree implements Tree {
     return Buffer.concat(parts)
   }
 
-  makeDirectory(path: string, mode: number): Promise<TreeEntry> {
-    return this.#create(path, { type: 'make-directory', path, mode })
+  makeDirectory(path: string, mode: number, like?: DirectoryModel): Promise<TreeEntry> {
+    return this.#create(path, { type: 'make-directory', path, mode, ...(like && { like }) })
   }
 
   makeLink(path: string, target: string): Promise<TreeEntry> {
@@ -177,8 +178,8 @@ export class VolumeTree implements Tree {
     await this.#send('PUT', 'metadata', { path, isLink: String(type === 'link') }, metadata)
   }
 
-  modeFor({ mode }: Pick<TreeEntry, 'mode'>, existing?: TreeEntry): number {
-    return copiedMode(mode, existing)
+  modeFor({ mode }: Pick<TreeEntry, 'mode'>): number {
+    return mode
   }
 
   hasTime(entry: TreeEntry, modifiedMs: number): boolean {

@@ -42,10 +42,6 @@ export interface Inode {
   /** The version of the contents in the kernel's page cache. */
   pagesVersion: number | undefined
   target: string | undefined
-  /** The mode that this mount has last asked for. */
-  ownMode?: number
-  /** The mode before another client changed it, and when this mount learned of that. */
-  former?: { readonly mode: number; readonly untilMs: number } | undefined
 }
 
 /** What a mount knows about inodes and names. Everything that is not pinned can be fetched again. */
@@ -93,8 +89,6 @@ export class InodeCache {
     const isNewer = seen.serial >= known.seen.serial || seen.askedMs > known.updatedMs
     if (!isNewer || known.unconfirmedCount > 0) return known
     if (stat.generation !== known.stat.generation) this.onReplacing?.(known)
-    if (stat.mode !== known.stat.mode && (stat.mode & 0o7777) !== known.ownMode)
-      known.former = { mode: known.stat.mode, untilMs: updatedMs }
     return Object.assign(known, { stat, seen, updatedMs })
   }
 

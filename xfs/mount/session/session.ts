@@ -7,7 +7,6 @@ import {
   SNAPSHOTS_NAME,
   TREE_IDS_COUNT,
   type Aspect,
-  type HiddenAccess,
   type MountChange,
   type MountedVolume,
   type ReplyOf,
@@ -214,14 +213,6 @@ export class Session {
   /** Commits a change after all deferred ones, and waits for it. */
   commit(change: MountChange): Promise<number> {
     return this.writeBehind.followWith(() => this.queue.run(change))
-  }
-
-  /** Replaces a file's group and ACL, and makes the file private until its mode is set. */
-  async setAccess(id: number, access: HiddenAccess): Promise<void> {
-    // The catalog takes the daemon's commands for those of another client.
-    if (this.delegation.covers(id)) this.delegation.end()
-    await this.confirm(id)
-    await this.link.call({ type: 'set-access', ...this.#sender, place: this.cache.keyed(writable(id)), access })
   }
 
   /** Waits until the catalog has the queued changes to an inode. */

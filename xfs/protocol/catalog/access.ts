@@ -1,5 +1,11 @@
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
+import { groupName } from './member-groups.ts'
 import type { Inode } from './rows.ts'
+
+/**
+ * A file is shared like the directory that it is in, less what its own mode withholds. Groups and ACLs are set only on
+ * directories, as in AFS, so an owner and a mode are all that a program needs to copy a file.
+ */
 
 /** The permission bits for each kind of access to an inode. */
 export const RIGHTS = { read: 4, write: 2, enter: 1 } as const
@@ -26,6 +32,14 @@ export type MemberRights = ShapeOf<typeof memberRights>
 /** A directory's default ACL, which new entries inherit: nine mode bits and the member entries. */
 export const defaultAccess = shape.record({ mode: shape.integer(0, 0o777), members: memberRights })
 export type DefaultAccess = ShapeOf<typeof defaultAccess>
+
+/** What a file had before files came to be shared like their directories, if that has taken rights from anyone. */
+export const formerAccess = shape.record({
+  mode: shape.integer(0, 0o7777),
+  group: shape.optional(groupName),
+  members: shape.optional(memberRights),
+})
+export type FormerAccess = ShapeOf<typeof formerAccess>
 
 /** One change to an ACL, in POSIX.1e terms. `isDefault` selects the directory's default ACL. */
 export const accessChange = shape.record({
@@ -57,14 +71,84 @@ interface Asker {
 }
 
 /** Returns the group's rights before the mask is applied. */
-function groupRights({ mode, members }: DefaultAccess): number {
+export function groupRights({ mode, members }: DefaultAccess): number {
   return Object.keys(members).length === 0 ? (mode >> 3) & 7 : (members[GROUP] ?? 0)
 }
 
-/** Limits the group and others to the rights that every member had under a group and an ACL. */
-export function commonMode(mode: number, members: MemberRights = {}): number {
+/** Whom the group bits of a mode are for. */
+export interface Sharing {
+  readonly group?: string | undefined
+  readonly members?: MemberRights | undefined
+}
+
+/** Returns the group and the ACL that a directory's files have. That is its default ACL, if it has one. */
+export function sharingIn({ group, members: own, defaults }: Inode): Pick<Inode, 'group' | 'members'> {
+  const members = defaults?.members ?? own ?? {}
+  return { ...(group && { group }), ...(Object.keys(members).length > 0 && { members }) }
+}
+
+export function isSameSharing(one: Sharing, other: Sharing): boolean {
+  if (one.group !== other.group) return false
+  if (one.members === other.members) return true
+  const keys = Object.keys({ ...one.members, ...other.members })
+  return keys.every((key) => one.members?.[key] === other.members?.[key])
+}
+
+/** Returns the mode that gives nobody more under another sharing: unless it is the same, only what everyone had. */
+export function modeUnder(sharing: Sharing, source: Sharing & { readonly mode: number }): number {
+  const { mode, members = {} } = source
+  if (isSameSharing(source, sharing)) return mode
   const common = Object.values(members).reduce((bits, entry) => bits & entry, mode & (mode >> 3) & 7)
   return (mode & ~0o077) | (common << 3) | common
+}
+
+/** Closes a mode to the group and to others if `sourceMode` is closed to them. */
+export function closedLike(mode: number, sourceMode: number): number {
+  return mode & ~((sourceMode & 0o070 ? 0 : 0o070) | (sourceMode & 0o007 ? 0 : 0o007))
+}
+
+/**
+ * How a copy's mode follows its source's. Other members never gain a right. An `update` closes it as `closedLike` does. A
+ * `mirror` also drops the single rights that the source lacks, except those of a group or an ACL. A `restore` drops all.
+ */
+export const copyKind = shape.oneOf('update', 'mirror', 'restore')
+export type CopyKind = ShapeOf<typeof copyKind>
+
+/** Returns the mode that an entry gets from a source with this mode. */
+export function copiedMode(
+  sourceMode: number,
+  copy: Sharing & { readonly type: string; readonly mode: number },
+  kind: CopyKind,
+): number {
+  const isShared = copy.group !== undefined || Object.keys(copy.members ?? {}).length > 0
+  const spared = { update: 0o077, mirror: isShared ? 0o070 : 0, restore: 0 }[kind]
+  const mode = (sourceMode & ~0o077) | (closedLike(copy.mode, sourceMode) & (sourceMode | spared) & 0o077)
+  // The sticky bit stops those who can write from removing each other's entries.
+  if (copy.type === 'directory') return mode & 0o022 ? mode | (copy.mode & STICKY) : mode
+  // Execute bits follow the source, for those who can read the file anyway.
+  return sourceMode & 0o111 ? mode | (sourceMode & 0o011 & (mode >> 2)) : mode & ~0o011
+}
+
+/** The group and ACLs of a directory that is being copied. The group counts only in its own volume. */
+export const directoryModel = shape.record({
+  volume: shape.text(64),
+  group: shape.optional(groupName),
+  members: shape.optional(memberRights),
+  defaults: shape.optional(defaultAccess),
+})
+export type DirectoryModel = ShapeOf<typeof directoryModel>
+
+/** Returns the model for a copy of a directory, unless it has no group or ACL. The copy then inherits as usual. */
+export function modelOf(
+  { group, members = {}, defaults }: Sharing & { readonly defaults?: DefaultAccess | undefined },
+  volume: string,
+): DirectoryModel | undefined {
+  const own = {
+    ...(group && { group }),
+    ...(Object.keys(members).length > 0 && { members }),
+    ...(defaults && { defaults }),
+  }
+  return Object.keys(own).length > 0 ? { volume, ...own } : undefined
 }
 
 export type Access = Pick<Inode, 'mode' | 'members' | 'defaults' | 'group'>

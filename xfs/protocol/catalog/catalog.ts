@@ -83,7 +83,7 @@ import {
   setPolicy,
   stageExtents,
   startMultipart,
-  admitUndelete,
+  makeDirectory,
   purgeTrash,
   undelete,
   writeFile,
@@ -91,7 +91,6 @@ import {
   type CatalogHost,
   admitDeleteKey,
   admitHeir,
-  admitSnapshotSource,
   pendingHeirs,
   setHeir,
   type HeirChange,
@@ -116,6 +115,7 @@ const STALE_QUERIES: ReadonlySet<CatalogQuery['type']> = new Set([
   'groups',
   'group',
   'look',
+  'readers',
   'list',
   'subtree',
   'names',
@@ -200,9 +200,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
       throw new RoostError('DENIED', "only the catalog's leader may raise the copies or the write quorum")
     if ('isAutomatic' in command && peer !== this.#state.host.runtime.self)
       throw new RoostError('DENIED', "only the catalog's leader may make an automatic snapshot")
-    if (command.type === 'undelete') admitUndelete(this.#state, command)
     if (command.type === 'delete-key') admitDeleteKey(this.#state, command, peer)
-    withAdvice(this.#state, command.by, () => admitSnapshotSource(this.#state, command, peer))
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
     if ('word' in command) this.#requireSession(command, command.word.login)
     if ('loan' in command)
@@ -259,6 +257,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     requireCurrentReceipts(this.#state.requireVolume(), command, atMs)
     const index = this.#state.nextSerial(context.index)
     this.#state.atMs = atMs
+    this.#state.by = undefined
     expireMountLeases(this.#state)
     if (command.type === 'tidy') return collectGarbage(this.#state, { atMs: command.atMs, groupMs: atMs })
     this.maps.sweep(atMs)
@@ -279,6 +278,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'begin-merge') return beginMerge(this.#state, command, { peer, atMs })
     this.#state.authorizations.require(peer, command.by, atMs)
     const by = this.#state.peers.numberOf(command.by)
+    this.#state.by = by
     // A batch is checked as a whole, because its sender retries it as a whole.
     if (!isInBatch) requireUndelegated(this.#state, command)
     switch (command.type) {
@@ -323,7 +323,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         }
         return { type: 'done' }
       case 'make-directory':
-        return createEntry(this.#state, command, by, { type: 'directory', mode: command.mode, linksCount: 2 })
+        return makeDirectory(this.#state, command, by)
       case 'make-link':
         return createEntry(this.#state, command, by, { type: 'link', mode: 0o777, target: command.target })
       case 'link':

@@ -63,8 +63,6 @@ const trashEntry = shape.record({
   idleMs: number,
   /** The path of the SQLite database whose journal this is, going by its name. */
   database: shape.optional(path),
-  /** Set if the member could read the file then, but cannot now. */
-  isClosed: shape.optional(shape.boolean),
 })
 export type TrashEntry = ShapeOf<typeof trashEntry>
 
@@ -97,10 +95,14 @@ export const historyReplies = {
     evictedMs: shape.optional(number),
   }),
   uses: shape.record({ id: word, uses: shape.list(objectUse, PAGE_COUNT_MAX), next: shape.optional(word) }),
-  /** For each id, an error code, or the new name of the entry that was in the way, or neither. */
+  /** For each id, an error code, or the new name of any entry that was in the way and whether it lost mode bits. */
   undeleted: shape.record({
     outcomes: shape.list(
-      shape.record({ code: shape.optional(word), aside: shape.optional(word) }),
+      shape.record({
+        code: shape.optional(word),
+        aside: shape.optional(word),
+        isNarrowed: shape.optional(shape.boolean),
+      }),
       UNDELETED_COUNT_MAX,
     ),
   }),

@@ -54,6 +54,8 @@ export interface TrashRow<Inode> extends Location, TrashCause {
   readonly groupMs: number
   /** The inode of its directory, from format 6 on. */
   readonly directory?: number
+  /** The member who removed or overwrote it, from format 8 on. */
+  readonly by?: number
   /** Set once a store has given up its copy for lack of space. Repair then keeps only the remaining copies. */
   readonly isThinned?: boolean
 }
@@ -74,6 +76,7 @@ export class HistoryRows<Inode> {
     const optional = shape.optional(number)
     const later = {
       directory: optional,
+      by: optional,
       remover: optional,
       successor: optional,
       isThinned: shape.optional(shape.boolean),

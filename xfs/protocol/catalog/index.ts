@@ -1,4 +1,20 @@
-export { ACCESS_COUNT_MAX, accessChangesFor, commonMode, withoutStrayMask } from './access.ts'
+export {
+  ACCESS_COUNT_MAX,
+  accessChangesFor,
+  copiedMode,
+  groupRights,
+  isSameSharing,
+  mayUse,
+  modelOf,
+  modeUnder,
+  withoutStrayMask,
+  type CopyKind,
+  type DirectoryModel,
+  type Permissions,
+  type Sharing,
+} from './access.ts'
+export { AccessRules, type Undeletion } from './access-rules.ts'
+export { membersIn, narrowedMode, reaches } from './audience.ts'
 export { withMemberNames } from './refusals.ts'
 export { ARCHIVED_COUNT_MAX, type ArchiveEntry } from './archive-messages.ts'
 export {
@@ -15,7 +31,7 @@ export { SUBTREE_NUMBERS_COUNT, SUBTREE_TYPES, type SubtreePage } from './subtre
 export { signersOf } from './attested.ts'
 export { Catalog } from './catalog.ts'
 export { CatalogState, type CatalogHost } from './handlers/index.ts'
-export { Trash, type Lineage } from './history/index.ts'
+export { JOURNAL, Trash } from './history/index.ts'
 export type { Access } from './access.ts'
 export { isFieldName } from './inode-scope.ts'
 export type { ExtentPosition } from './file-maps.ts'
@@ -96,12 +112,10 @@ export {
   change as mountChangeShape,
   deadlineOf,
   metadata as metadataShape,
-  hiddenAccess,
   mountBatch,
   mountQuery,
   STAT_WEIGHT_MAX,
   type Aspect,
-  type HiddenAccess,
   type Metadata,
   type MountChange,
   type MountPlace,

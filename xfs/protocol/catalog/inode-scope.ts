@@ -34,6 +34,7 @@ const FIELDS: Readonly<Record<string, (named: NamedInode) => Value>> = {
   changed: ({ inode }) => timeAt(inode.changedMs),
   // The prefix keeps it from hiding an attribute that users have already set.
   roost_damaged: ({ inode, isDamaged }) => isDamaged(inode),
+  roost_closed: ({ inode }) => inode.former !== undefined,
   roost_archived: ({ inode, isArchived }) => isArchived(inode),
 }
 

@@ -1,7 +1,8 @@
 import { shape, volumeGrantShape, VOTERS_MAX, type ShapeOf } from '../../../overlay/index.ts'
 import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
-import { ACCESS_COUNT_MAX, accessChange, defaultAccess, memberRights } from './access.ts'
+import { ACCESS_COUNT_MAX, accessChange, copyKind, defaultAccess, directoryModel, memberRights } from './access.ts'
+import { readersQuery, readersReply } from './readers.ts'
 import { archiveCommands, archiveQueries, archiveReplies } from './archive-messages.ts'
 import { bucketCommands, bucketName, bucketQueries, bucketReplies, noteShape } from './bucket/index.ts'
 import { conflictCommands, conflictQueries, conflictReplies } from './conflict-messages.ts'
@@ -72,7 +73,13 @@ const groupMembers = shape.list(shape.peerId, GROUP_MEMBERS_COUNT_MAX)
 
 /** Returns the shapes of the commands that only change the directory tree, with extra fields added to each. */
 const treeCommands = <Fields extends Record<string, shape.Shape<any>>>(fields: Fields) => ({
-  'make-directory': shape.record({ ...fields, place, mode }),
+  'make-directory': shape.record({
+    ...fields,
+    place,
+    mode,
+    like: shape.optional(directoryModel),
+    isImplicit: shape.optional(shape.boolean),
+  }),
   'make-link': shape.record({ ...fields, place, target: text }),
   /** Creates a hard link. */
   link: shape.record({ ...fields, from: place, to: place }),
@@ -142,8 +149,10 @@ export const catalogCommand = shape.union({
     ...by,
     place,
     mode: shape.optional(mode),
+    /** Set if `mode` is that of a source which is being copied. */
+    copy: shape.optional(copyKind),
     owner: shape.optional(shape.peerId),
-    /** The file's new group. An empty string removes the group. */
+    /** The directory's new group. An empty string removes the group. */
     group: shape.optional(groupName),
     modifiedMs: shape.optional(number),
     sizeBytes: shape.optional(number),
@@ -317,6 +326,7 @@ export const catalogQuery = shape.union({
   fate: shape.record({ id: text }),
   /** Returns an entry's metadata. With `isLink`, does not follow a final symbolic link. */
   look: shape.record({ by: shape.peerId, place, isLink: shape.boolean }),
+  readers: readersQuery,
   /** Lists a directory's entries with their metadata, sorted by name and starting after `after`. */
   list: shape.record({ by: shape.peerId, place, after: text }),
   /** Lists a directory recursively; see subtree.ts. */
@@ -360,6 +370,8 @@ const entry = shape.record({
   version: number,
   target: shape.optional(text),
   attributes: shape.optional(attributes),
+  /** Set in listings, which leave out `members` and `defaults`. */
+  hasAcl: shape.optional(shape.boolean),
   members: shape.optional(memberRights),
   defaults: shape.optional(defaultAccess),
   /** The offset of the first chunk that has no good copy; see handlers/damage.ts. */
@@ -399,6 +411,7 @@ export const catalogReply = shape.union({
     allowsOffline: shape.optional(shape.boolean),
     /** Set only by a node's own branch of the catalog. */
     isOffline: shape.optional(shape.boolean),
+    hasClosedFiles: shape.optional(shape.boolean),
     usedBytes: number,
     trashBytes: shape.optional(number),
     snapshotBytes: shape.optional(number),
@@ -427,6 +440,7 @@ export const catalogReply = shape.union({
   references: shape.record({ prefixes, next: shape.optional(text) }),
   fenced: shape.record({ fence: number }),
   entry: shape.record({ entry }),
+  readers: readersReply,
   subtree: subtreePage,
   names: shape.record({ names: shape.list(text, 16_384), isWhole: shape.boolean }),
   entries: shape.record({

@@ -1,5 +1,4 @@
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
-import { memberRights } from './access.ts'
 import { located, PATH_CHARS_MAX, placed } from './message-parts.ts'
 import { ATTRIBUTE_NAME_CHARS_MAX, attributes, ATTRIBUTES_COUNT_MAX, TARGET_CHARS_MAX } from './rows.ts'
 import { MOUNT_CHANGES_COUNT_MAX, outcomes } from './mount-sessions.ts'
@@ -161,10 +160,6 @@ export type Stat = ShapeOf<typeof stat>
 /** An upper bound on the weight of a `Stat`, for keeping a reply within its limit. */
 export const STAT_WEIGHT_MAX = 312
 
-/** An inode's group and ACL, which programs on a mount cannot see. */
-export const hiddenAccess = shape.record({ group: shape.optional(text), members: memberRights })
-export type HiddenAccess = ShapeOf<typeof hiddenAccess>
-
 const contents = shape.optional(shape.record({ map: number, key: shape.bytes(32), ...located }))
 
 /** In both replies, an unchanged `serial` means that nothing in the volume has changed. */
@@ -185,9 +180,6 @@ export const mountReplies = {
     routeEnd: optionalNumber,
     target: shape.optional(text),
     attributes: shape.optional(attributes),
-    access: shape.optional(hiddenAccess),
-    /** The entries of a directory's default ACL. */
-    defaultMembers: shape.optional(memberRights),
     page: shape.optional(
       shape.record({
         entries: shape.list(shape.record({ name: text, stat, contents }), 1_024),

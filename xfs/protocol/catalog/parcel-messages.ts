@@ -46,9 +46,6 @@ export const parcelQueries = {
 export const parcelReplies = {
   /** For each file, the mode that it now has and whether it has an ACL. A file that was not written has neither. */
   'written-files': shape.record({
-    files: shape.list(
-      shape.record({ mode: shape.optional(mode), hasAcl: shape.optional(shape.boolean) }),
-      PARCELLED_COUNT_MAX,
-    ),
+    files: shape.list(shape.record({ mode: shape.optional(mode) }), PARCELLED_COUNT_MAX),
   }),
 }

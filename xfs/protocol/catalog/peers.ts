@@ -1,4 +1,5 @@
-import type { PeerId, SortedTable } from '../../../overlay/index.ts'
+import { shape, type PeerId, type SortedTable } from '../../../overlay/index.ts'
+import { GROUP, type MemberRights } from './access.ts'
 
 /** Maps the ids of members and stores to the compact numbers used in rows. */
 export class Peers {
@@ -23,6 +24,12 @@ export class Peers {
   find(peer: PeerId): number | undefined {
     this.#numbers ??= new Map([...this.#rows.entriesFrom('')].map(([number, known]) => [known, Number(number)]))
     return this.#numbers.get(peer)
+  }
+
+  /** Converts an ACL's member ids to numbers. */
+  numbered(rights: MemberRights): MemberRights {
+    const keyOf = (id: string): string | number => (id === GROUP ? id : this.numberOf(shape.peerId(id, 'an ACL entry')))
+    return Object.fromEntries(Object.entries(rights).map(([id, bits]) => [keyOf(id), bits]))
   }
 
   /** Returns a peer's number, assigning one if necessary. */

@@ -8,7 +8,7 @@ import { leadsToSnapshots } from './snapshots.ts'
 
 /**
  * Tells a refused member whom to ask, and for which command. The command names the entry that has stopped the request
- * and opens everything below it, so it is sufficient and reveals nothing about what is there. The volume's owner can
+ * and shares all directories below it, so it reveals nothing about what is there. The volume's owner can
  * always run it.
  */
 
@@ -46,8 +46,15 @@ function adviceFor(state: CatalogState, closed: ClosedEntry, member: PeerId): st
   const target = shellWord(`${volumeNameOf(id)}:${path}`)
   const isInSnapshot = tree !== state.tree || leadsToSnapshots({ path: closed.path })
   if (tree.owns(inode, by) && !isInSnapshot) return `you own it; run \`roost fs chmod u+rwX ${target}\``
-  const options = tree.inode(inode).type === 'directory' ? '-R ' : ''
-  const command = (rights: string): string => `\`roost fs acl ${options}${target} user:${member}:${rights}\``
+  const command = (rights: string): string => {
+    if (tree.inode(inode).type === 'directory') return `\`roost fs acl -R ${target} user:${member}:${rights}\``
+    const directory = shellWord(`${volumeNameOf(id)}:${path.slice(0, path.lastIndexOf('/')) || '/'}`)
+    const hasDefaults = tree.namesOf(inode).some((name) => tree.inode(name.directory).defaults)
+    const entries = ['', ...(hasDefaults ? ['default:'] : [])].map((kind) => `${kind}user:${member}:${rights}`)
+    const opening = `\`roost fs chmod g+${rights.slice(0, -1)} ${target}\``
+    if (tree.grants(right, { ...tree.inode(inode), mode: 0o070 }, by)) return opening
+    return `\`roost fs acl ${directory} ${entries.join(' ')}\` and ${opening}`
+  }
   if (isInSnapshot)
     return `ask ${owner} to run ${command('rX')} and to take a new snapshot, because a snapshot keeps its permissions`
   if (right === 'write') return `ask ${owner} to run ${command('rwX')}`

@@ -1,6 +1,13 @@
 import { shape, SortedTable, type DefinedValue, type PeerId } from '../../../overlay/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
-import { defaultAccess, memberRights, type DefaultAccess, type MemberRights } from './access.ts'
+import {
+  formerAccess,
+  type FormerAccess,
+  defaultAccess,
+  memberRights,
+  type DefaultAccess,
+  type MemberRights,
+} from './access.ts'
 import {
   bucketName,
   multipartShape,
@@ -81,6 +88,8 @@ export interface Volume extends Tuning {
   readonly recalledMs?: number
   /** Set when the replica count was lowered, until the surplus replicas have been removed. */
   readonly hasSurplus?: boolean
+  /** Set if the migration to format 8 has given any file a `former`. */
+  readonly hasClosedFiles?: boolean
   /** Set while rebalancing is pending. */
   readonly isUneven?: boolean
 }
@@ -118,6 +127,8 @@ export interface Inode {
   readonly members?: MemberRights
   /** A directory's default ACL. */
   readonly defaults?: DefaultAccess
+  /** Lasts until the mode is next set. */
+  readonly former?: FormerAccess
   /** What only mounts use. `kind` is the file type bits of a special file. The ids grant no rights in the grid. */
   readonly unix?: { readonly [Field in 'kind' | 'device' | 'uid' | 'gid' | 'accessedMs']?: number }
   readonly note?: Note
@@ -241,6 +252,7 @@ const volume = shape.record({
   heirs: shape.optional(shape.table(number, { countMax: HEIRS_COUNT_MAX, keyCharsMax: 16 })),
   epoch: shape.optional(number),
   isAttested: shape.optional(shape.boolean),
+  hasClosedFiles: shape.optional(shape.boolean),
   isUneven: shape.optional(shape.boolean),
   hasSurplus: shape.optional(shape.boolean),
 })
@@ -269,6 +281,7 @@ export const inodeShape = shape.record({
   attributes: shape.optional(attributes),
   members: shape.optional(memberRights),
   defaults: shape.optional(defaultAccess),
+  former: shape.optional(formerAccess),
   unix: shape.optional(unixShape),
   note: shape.optional(noteShape),
   isImplicit: shape.optional(shape.boolean),

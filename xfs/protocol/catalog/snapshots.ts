@@ -3,6 +3,7 @@ import { namesOf, SNAPSHOTS_NAME, wantsDirectory } from './path.ts'
 import { posixError } from './posix.ts'
 import type { CatalogReply, Place } from './messages.ts'
 import { inodeShape, type Inode, type Rows, type Snapshot } from './rows.ts'
+import { SnapshotView } from './snapshot-view.ts'
 import { ROOT, Tree } from './tree.ts'
 
 /**
@@ -84,19 +85,21 @@ export class Snapshots {
 
   /**
    * Splits a path under `/.snap` into a snapshot's tree and the path within it. Returns undefined for any other path.
+   * With `live`, the tree also obeys that one's permissions.
    */
-  resolve(place: Place): { readonly tree: Tree; readonly place: Place } | undefined {
+  resolve(place: Place, live?: Tree): { readonly tree: Tree; readonly place: Place } | undefined {
     if (!leadsToSnapshots(place)) return undefined
     const { path } = place
     const [, name, ...rest] = namesOf(path)
     if (name === undefined) return { tree: this.#listed(), place: { path: '/' } }
     const below = `/${rest.join('/')}${wantsDirectory(path) ? '/' : ''}`
-    return { tree: this.#treeOf(this.#require(name), name), place: { path: below } }
+    return { tree: this.#treeOf(this.#require(name), name, live), place: { path: below } }
   }
 
-  #treeOf(key: string, name: string): Tree {
+  #treeOf(key: string, name: string, live?: Tree): Tree {
     const { past, volume, groups } = this.#rows
-    return new Tree({ ...past.get(key)!, volume, groups }, `/${SNAPSHOTS_NAME}/${name}`)
+    const [rows, above] = [{ ...past.get(key)!, volume, groups }, `/${SNAPSHOTS_NAME}/${name}`]
+    return live ? new SnapshotView(rows, above, live) : new Tree(rows, above)
   }
 
   /** Builds the virtual `/.snap` directory, which has the root of each snapshot as an entry. */

@@ -1,5 +1,14 @@
 import { RoostError } from '../../../overlay/index.ts'
-import { inherited, mayUse, STICKY, type Access, type Permissions, type Right } from './access.ts'
+import {
+  inherited,
+  isSameSharing,
+  mayUse,
+  sharingIn,
+  STICKY,
+  type Access,
+  type Permissions,
+  type Right,
+} from './access.ts'
 import { EntryNames, type EntryName } from './entry-names.ts'
 import { LINKS_COUNT_MAX, namesOf, SNAPSHOTS_NAME, wantsDirectory, withoutSlash } from './path.ts'
 import { posixError } from './posix.ts'
@@ -41,7 +50,11 @@ export class ClosedEntry extends RoostError {
   }
 }
 
-/** A POSIX directory tree. Every directory except the root has exactly one parent, and there are no cycles. */
+/**
+ * A POSIX directory tree. Every directory except the root has exactly one parent, and there are no cycles. The tree
+ * alone sets the group and ACL in a file's row, as a copy of its directory's. So they also hold where the directory is
+ * not at hand: for an inode number, a deleted file that is still open, a snapshot or the trash.
+ */
 export class Tree {
   readonly #rows: TreeTables & Pick<Rows, 'volume' | 'groups'>
   readonly #above: string
@@ -93,10 +106,39 @@ export class Tree {
 
   /** Stores an inode. If a file or link keeps its version, it also keeps the time of its contents. */
   setInode(number: number, inode: Inode): void {
-    const before = inode.type === 'directory' ? undefined : this.#rows.inodes.get(String(number))
-    const isMetadata = before?.version === inode.version && before.changedMs !== inode.changedMs
+    const before = this.#rows.inodes.get(String(number))
+    const isFile = inode.type !== 'directory'
+    const isMetadata = isFile && before?.version === inode.version && before.changedMs !== inode.changedMs
     const kept = isMetadata && { contentsMs: before.contentsMs ?? before.changedMs }
     this.#rows.inodes.set(String(number), kept ? { ...inode, ...kept } : inode)
+    if (!before || !isResharing(before, inode)) return
+    const files = isFile ? [number] : Array.from(this.entriesAfter(number, ''), ([, child]) => child)
+    for (const file of files) this.share(file, isFile ? undefined : number)
+  }
+
+  /** Returns an inode as it would be with names in these directories. If they differ, a file has no group or ACL. */
+  shared(inode: Inode, directories: readonly number[]): Inode {
+    if (inode.type === 'directory') return inode
+    const [first = {}, ...others] = directories.map((directory) => sharingIn(this.inode(directory)))
+    const sharing = others.every((other) => isSameSharing(first, other)) ? first : {}
+    if (isSameSharing(inode, sharing)) return inode
+    const { group: _group, members: _members, ...own } = inode
+    return { ...own, ...sharing }
+  }
+
+  /** Brings the group and ACL in a file's row up to date. `directory` has one of its names. */
+  protected share(number: number, directory?: number): void {
+    const inode = this.inode(number)
+    if (inode.type === 'directory') return
+    const isOnlyName = directory !== undefined && inode.linksCount <= 1
+    const directories = isOnlyName ? [directory] : this.namesOf(number).map((name) => name.directory)
+    const shared = directories.length === 0 ? inode : this.shared(inode, directories)
+    if (shared !== inode) this.#rows.inodes.set(String(number), shared)
+  }
+
+  /** Returns the members of a group, which may have ceased to exist. */
+  membersOf(group: string): readonly number[] {
+    return this.#rows.groups.get(group) ?? []
   }
 
   /** Returns the permissions of a new inode in a directory. */
@@ -185,7 +227,7 @@ export class Tree {
   /** Reports whether permissions, which may be those of a deleted inode, give a member a right. */
   grants(right: Right, inode: Permissions, by: number): boolean {
     if (this.ownsVolume(by)) return true
-    const isInGroup = inode.group !== undefined && this.#rows.groups.get(inode.group)?.includes(by) === true
+    const isInGroup = inode.group !== undefined && this.membersOf(inode.group).includes(by)
     return mayUse(
       actsAsOwner(this.#volume, by, inode.owner) ? { ...inode, owner: by } : inode,
       { by, isInGroup },
@@ -230,6 +272,11 @@ export class Tree {
     return this.#rows.entries.get(`${directory}/${name}`)
   }
 
+  /** Returns the inode at a path from the root, whatever the permissions. Follows no links. */
+  at(path: string): number | undefined {
+    return namesOf(path).reduce<number | undefined>((inode, name) => inode && this.entry(inode, name), ROOT)
+  }
+
   isEmpty(directory: number): boolean {
     const next = this.#rows.entries.entriesFrom(`${directory}/`).next().value
     return !next?.[0].startsWith(`${directory}/`)
@@ -252,6 +299,7 @@ export class Tree {
     this.#names?.add(number, key)
     const isDirectory = this.inode(number).type === 'directory'
     if (isDirectory) this.setInode(number, { ...this.inode(number), parent: directory })
+    this.share(number, directory)
     this.#touch(directory, isDirectory ? 1 : 0, atMs)
   }
 
@@ -262,6 +310,7 @@ export class Tree {
     const isDirectory = this.inode(number).type === 'directory'
     this.#names?.delete(number, key)
     this.#rows.entries.delete(key)
+    if (this.inode(number).linksCount > 1) this.share(number)
     this.#touch(directory, isDirectory ? -1 : 0, atMs)
   }
 
@@ -295,4 +344,11 @@ export class Tree {
   get #volume(): Volume {
     return this.#rows.volume.get('') as Volume
   }
+}
+
+/** Reports whether a change to an inode concerns the group or ACL of any file. */
+function isResharing(before: Inode, after: Inode): boolean {
+  if (before.group === after.group && before.members === after.members && before.defaults === after.defaults)
+    return false
+  return !isSameSharing(sharingIn(before), sharingIn(after))
 }

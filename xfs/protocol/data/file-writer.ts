@@ -53,7 +53,7 @@ export interface FileWriterDependencies {
 }
 
 export interface WriteOptions {
-  /** The mode, if the file is created. */
+  /** The mode of a new file. An existing one is closed to the group or to others if this is. */
   readonly mode: number
   /** The version that the file must have. 0 means that it must not exist. */
   readonly ifVersion?: number | undefined

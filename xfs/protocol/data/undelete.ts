@@ -1,4 +1,4 @@
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { RoostError } from '../../../overlay/index.ts'
 import {
   below,
   PATH_BYTES_MAX,
@@ -30,6 +30,8 @@ export interface UndeleteRequest {
 
 export interface Undeleted {
   restoredCount: number
+  /** The number of those that have lost permissions, so as not to be open to more members than before. */
+  narrowedCount: number
   readonly movedAside: { path: string; to: string }[]
   readonly failures: { path: string; code: string }[]
   /** The number of other paths below this one that the trash has entries for. */
@@ -97,7 +99,8 @@ export async function undelete(volume: Session, request: UndeleteRequest): Promi
   const result: Undeleted = {
     restoredCount: 0,
     movedAside: [],
-    failures: chosen.filter(({ isClosed }) => isClosed).map(({ path }) => ({ path, code: 'EACCES' })),
+    narrowedCount: 0,
+    failures: [],
     otherCount: new Set(entries.map(({ path }) => path)).size - chosen.length,
     mayBeIncomplete: isTree && chosen.some(({ groupMs }) => groupMs - PAUSE_MS <= evictedMs),
   }
@@ -106,15 +109,17 @@ export async function undelete(volume: Session, request: UndeleteRequest): Promi
       ? { movesAside: !isTree || request.includesOverwritten === true }
       : { movesAside: false, to: { path: request.to } }
   const restoration = { volume, top, target, result }
-  const open = chosen.filter(({ isClosed }) => !isClosed)
   const paths = new Set(chosen.map(({ path }) => path))
   const isJournal = ({ database }: TrashEntry): boolean => database !== undefined && paths.has(database)
   // A directory's contents can return only after the file or link in its place has been moved aside.
   const displaces = (entry: TrashEntry): boolean => isTree && isReplacedDirectory(entry)
-  await restore({ ...restoration, target: { ...target, movesAside: request.to === undefined } }, open.filter(displaces))
+  await restore(
+    { ...restoration, target: { ...target, movesAside: request.to === undefined } },
+    chosen.filter(displaces),
+  )
   const files = await restore(
     restoration,
-    open.filter((entry) => !isJournal(entry) && !displaces(entry)),
+    chosen.filter((entry) => !isJournal(entry) && !displaces(entry)),
   )
   // A database that was merely missing has had no successor, so the journals at its path are its own.
   const isLatest = ({ path, id }: TrashEntry): boolean => isTree || entries.find((one) => one.path === path)?.id === id
@@ -126,7 +131,7 @@ export async function undelete(volume: Session, request: UndeleteRequest): Promi
   const restoredPaths = new Set(files.map(({ entry }) => entry.path))
   await restore(
     restoration,
-    open.filter((entry) => isJournal(entry) && restoredPaths.has(entry.database!)),
+    chosen.filter((entry) => isJournal(entry) && restoredPaths.has(entry.database!)),
   )
   if (!isTree) for (const file of files) await restoreJournals(restoration, file, entries)
   return result
@@ -155,16 +160,19 @@ interface Restoration {
 }
 
 /** Restores entries, records the outcomes, and returns the files that have come back. */
-async function restore(restoration: Restoration, entries: TrashEntry[]): Promise<RestoredFile[]> {
-  const { top, target, result } = restoration
+async function restore({ volume, top, target, result }: Restoration, entries: TrashEntry[]): Promise<RestoredFile[]> {
   const files: RestoredFile[] = []
   for (const batch of batchesOf(entries)) {
-    for (const { entry, code, aside: name } of await restoreBatch(restoration, batch)) {
+    const ids = batch.map(({ id }) => id)
+    const { outcomes } = await volume.execute('undeleted', { type: 'undelete', place: { path: top }, ids, ...target })
+    for (const [at, entry] of batch.entries()) {
+      const { code, aside: name, isNarrowed } = outcomes[at] ?? {}
       if (code !== undefined) {
         result.failures.push({ path: entry.path, code })
         continue
       }
       result.restoredCount++
+      if (isNarrowed) result.narrowedCount++
       const aside = name === undefined ? undefined : below(parentOf(entry.path), name)
       if (aside !== undefined) result.movedAside.push({ path: entry.path, to: aside })
       const path = withoutSlash(below(target.to?.path ?? top, entry.path.slice(below(top, '').length)))
@@ -172,25 +180,6 @@ async function restore(restoration: Restoration, entries: TrashEntry[]): Promise
     }
   }
   return files
-}
-
-type Outcome = ReplyOf<'undeleted'>['outcomes'][number] & { readonly entry: TrashEntry }
-
-/** The leader refuses a whole batch if one entry would be exposed. The others are then restored without it. */
-async function restoreBatch(restoration: Restoration, batch: readonly TrashEntry[]): Promise<Outcome[]> {
-  const { volume, top, target } = restoration
-  try {
-    const ids = batch.map(({ id }) => id)
-    const { outcomes } = await volume.execute('undeleted', { type: 'undelete', place: { path: top }, ids, ...target })
-    return batch.map((entry, at) => ({ entry, ...outcomes[at] }))
-  } catch (thrown) {
-    if (asRoostError(thrown).code !== 'EPERM') throw thrown
-  }
-  const files = [...Map.groupBy(batch, ({ inode }) => inode).values()]
-  if (files.length === 1) return batch.map((entry) => ({ entry, code: 'EPERM' }))
-  const outcomes: Outcome[] = []
-  for (const links of files) outcomes.push(...(await restoreBatch(restoration, links)))
-  return outcomes
 }
 
 async function* journalMoves(
@@ -229,8 +218,7 @@ async function restoreJournals(
     )
     if (!journal || (await findEntry(volume, path + suffix))) continue
     const target = { movesAside: false, ...(path !== entry.path && { to: { path: path + suffix } }) }
-    if (journal.isClosed) result.failures.push({ path: top, code: 'EACCES' })
-    else await restore({ volume, top, target, result }, [journal])
+    await restore({ volume, top, target, result }, [journal])
   }
 }
 

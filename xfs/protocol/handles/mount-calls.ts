@@ -1,12 +1,5 @@
 import { shape, type PeerId, type ShapeOf } from '../../../overlay/index.ts'
-import {
-  COPIES_COUNT_MAX,
-  hiddenAccess,
-  mountBatch,
-  mountQuery,
-  objectHashShape,
-  type Tuning,
-} from '../catalog/index.ts'
+import { COPIES_COUNT_MAX, mountBatch, mountQuery, objectHashShape, type Tuning } from '../catalog/index.ts'
 import type { StoredObject } from '../data/index.ts'
 
 export const UPLOADED_COUNT_MAX = 64
@@ -21,13 +14,6 @@ export const mountCall = shape.union({
   describe: shape.record({ isFirst: shape.optional(shape.boolean) }),
   'mount-batch': shape.record(mountBatch),
   'mount-view': shape.record(mountQuery),
-  /** Replaces the group and ACL of the file at a place, and makes the file private until its mode is set. */
-  'set-access': shape.record({
-    volume: mountQuery.volume,
-    mount: mountQuery.mount,
-    place: mountQuery.place,
-    access: hiddenAccess,
-  }),
   block: shape.record({ map: shape.integer(), key: shape.bytes(32), block: shape.integer() }),
   /** Returns the decrypted bytes of a chunk. */
   chunk: shape.record({ hash: objectHashShape, stores: shape.list(shape.peerId, COPIES_COUNT_MAX) }),

@@ -7,6 +7,7 @@ export const OFFLINE_WARNING =
 
 const QUERIES: ReadonlySet<CatalogQuery['type']> = new Set([
   'look',
+  'readers',
   'list',
   'subtree',
   'names',

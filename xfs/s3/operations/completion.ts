@@ -12,7 +12,6 @@ import {
 } from '../wire/index.ts'
 import { Bucket } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
-import { modeOfUpload } from './copy-mode.ts'
 import { checksumField, checksumTypeOf, modificationTimeOf, type Details } from './details.ts'
 import { readUpload, uploadOf, type Upload, type UploadedPart } from './multipart.ts'
 import { readForCopy } from './objects.ts'
@@ -53,7 +52,6 @@ async function complete(call: Call, bucket: Bucket, listed: readonly CompletedPa
     upload,
     note: bucket.noteOf(etag, details, parts),
     ...modificationTimeOf(details.headers),
-    ...modeOfUpload(bucket, upload),
     ...(await bucket.condition(key)),
   } as const
   const chosen = new Uint8Array(PARTS_COUNT_MAX / 8 + 1)

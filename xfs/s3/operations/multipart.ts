@@ -3,7 +3,6 @@ import { compareKeys, PARTS_COUNT_MAX, type Part, type ReplyOf } from '../../pro
 import { algorithmNamed, Body, isCrc, parseInteger, S3Error, type Checksum } from '../wire/index.ts'
 import { Bucket } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
-import { restrictUpload } from './copy-mode.ts'
 import { checksumField, checksumHeaders, parseDetails, storedHeadersOf, type Details } from './details.ts'
 import { isoTime, keyEncoderOf, pageSizeOf } from './listing.ts'
 import { openCopySource, readForCopy } from './objects.ts'
@@ -44,7 +43,7 @@ export async function uploadPart(call: Call): Promise<Reply> {
   const bucket = await Bucket.open(call)
   const { plan } = (await readUpload(call, bucket, { after: PARTS_COUNT_MAX })).details
   const isCopy = call.headers.has('x-amz-copy-source')
-  const body = isCopy ? await copiedPart(call, bucket) : call.body
+  const { body, ...source } = isCopy ? await copiedPart(call, bucket) : { body: call.body }
   if (plan && (body.algorithm ?? plan.algorithm) !== plan.algorithm)
     throw new S3Error(
       'InvalidRequest',
@@ -53,7 +52,7 @@ export async function uploadPart(call: Call): Promise<Reply> {
   const { sizeBytes, source: data } = await bucket.store(body.read(plan?.algorithm), { isCopy })
   const { md5, checksum } = body
   const tag = bucket.encode(checksum ? `${md5} ${checksum.algorithm} ${checksum.value}` : md5)
-  await bucket.volume.execute('done', { type: 'put-part', ...uploadOf(call), number, sizeBytes, data, tag })
+  await bucket.volume.execute('done', { type: 'put-part', ...uploadOf(call), ...source, number, sizeBytes, data, tag })
   if (!isCopy) return { headers: { etag: `"${md5}"`, ...checksumHeaders(checksum) } }
   return {
     xml: ['CopyPartResult', { ETag: `"${md5}"`, LastModified: isoTime(Date.now()), ...checksumField(checksum) }],
@@ -156,13 +155,12 @@ function checksumPlanOf({ headers }: Call): Details['plan'] {
   return { algorithm, isFullObject }
 }
 
-async function copiedPart(call: Call, bucket: Bucket): Promise<Body> {
-  const { file, access } = await openCopySource(call, bucket)
-  if (access.mode !== undefined) restrictUpload(bucket, uploadOf(call).upload, access.mode)
+async function copiedPart(call: Call, bucket: Bucket): Promise<{ body: Body; mode: number }> {
+  const { file, mode } = await openCopySource(call, bucket)
   const header = call.headers.get('x-amz-copy-source-range')
   const range = header === undefined ? undefined : parseCopyRange(header, file.entry.sizeBytes)
   call.keepAlive()
-  return new Body(readForCopy(file, call.signal, range))
+  return { body: new Body(readForCopy(file, call.signal, range)), mode }
 }
 
 function parseCopyRange(header: string, sizeBytes: number): ByteRange {

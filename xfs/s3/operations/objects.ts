@@ -11,7 +11,7 @@ import { OBJECT_BYTES_MAX, PARCELLED_BYTES_MAX, PARTS_COUNT_MAX, type OpenFile }
 import { algorithmNamed, Body, parseCopySource, parseInteger, S3Error, type Checksum } from '../wire/index.ts'
 import { Bucket, preconditionFailed, type S3Object } from './bucket.ts'
 import type { Call, Reply } from './call.ts'
-import { modeForCopy } from './copy-mode.ts'
+import { copyDirectories } from './directories.ts'
 import { checksumField, checksumHeaders, modificationTimeOf, overridesOf, storedHeadersOf } from './details.ts'
 import { isoTime } from './listing.ts'
 
@@ -160,7 +160,7 @@ async function copyObject(call: Call): Promise<Reply> {
   )
   const entry = await bucket.put({
     note,
-    ...original.access,
+    mode: original.mode,
     ...contents,
     ...condition,
     ...modificationTimeOf(headers),
@@ -170,18 +170,18 @@ async function copyObject(call: Call): Promise<Reply> {
   }
 }
 
-/** Opens the object that a request copies, and checks the preconditions on it. */
+/** Opens the object that a request copies, checks the preconditions on it, and prepares the copy's directories. */
 export async function openCopySource(
   call: Call,
   destination: Bucket,
-): Promise<S3Object & { readonly bucket: string; readonly key: string; readonly access: { mode?: number } }> {
+): Promise<S3Object & { readonly bucket: string; readonly key: string; readonly mode: number }> {
   const source = parseCopySource(call.headers.get('x-amz-copy-source') ?? '')
   const bucket = await Bucket.open(call, source.bucket)
   const object = await bucket.get(source.key)
   const failed = failedPrecondition((name) => call.headers.get(`x-amz-copy-source-${name}`), object, 'read')
   if (failed) throw preconditionFailed(`x-amz-copy-source-${failed}`)
-  const from = { bucket, key: source.key, entry: object.file.entry }
-  return { ...object, ...source, access: await modeForCopy(from, { bucket: destination, key: call.key }) }
+  await copyDirectories({ bucket, key: source.key }, { bucket: destination, key: call.key })
+  return { ...object, ...source, mode: object.file.entry.mode & 0o777 }
 }
 
 /** Streams a file or a range of it. Each buffer is valid until the next is requested. */

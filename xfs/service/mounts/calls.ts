@@ -21,7 +21,6 @@ import {
   VolumeSession,
   type DataHost,
   type Member,
-  type MountCall,
   type MountChange,
   type MountedVolume,
   type ParcelWriter,
@@ -31,7 +30,6 @@ import {
 } from '../../protocol/index.ts'
 import type { FilesDependencies } from '../files.ts'
 import type { Members } from '../members.ts'
-import { writeAccess } from '../trees/index.ts'
 import type { JournalKeeper } from './journal-keeper.ts'
 import { LEASE_HEADER, leaseSignal } from '../../mount/control/index.ts'
 
@@ -77,9 +75,6 @@ export async function answerCall(
     }
     case 'mount-view':
       return encoded(await volume.query('mount-view', call))
-    case 'set-access':
-      await setAccess(volume, call)
-      return encoded({})
     case 'block':
       return encoded(await volume.query('block', call))
     case 'mount-batch':
@@ -99,19 +94,6 @@ export async function answerCall(
       return new Response(body, { headers: { 'content-length': String(bytes.length) } })
     }
   }
-}
-
-async function setAccess(
-  volume: VolumeSession,
-  { access, ...call }: Extract<MountCall, { readonly type: 'set-access' }>,
-): Promise<void> {
-  const { stat } = await volume.query('mount-view', { ...call, type: 'mount-view', aspect: { type: 'stat' } })
-  const place = { at: stat?.inode ?? 0, path: '' }
-  const { entry } = await volume.query('entry', { type: 'look', place, isLink: true })
-  // After offline work, a mount can know a file by a number that the catalog has given to another.
-  if (entry.version !== stat?.version || entry.changedMs !== stat.changedMs)
-    throw new RoostError('ESTALE', 'the file has changed')
-  await writeAccess(volume, place, entry, { ...access, defaults: entry.defaults })
 }
 
 export async function storeChunks(dependencies: MountDependencies, context: RouteContext): Promise<Response> {

@@ -103,8 +103,8 @@ function siteCopier(
       const extended = !(from.site instanceof VolumeSite && to.site instanceof VolumeSite)
         ? undefined
         : options.isExtended
-          ? await to.site.adoptMetadata(from.site, source.path, isLink)
-          : { members: (await from.site.lookup(source.path, { isLink }))?.members }
+          ? await to.site.adoptMetadata(from.site, source.path, { isLink, isAlone: options.isSingleFile })
+          : source.type === 'directory' && (await accessListsOf(from.site, source.path))
       const linksCount = to.site.makeHardLink && source.type === 'file' ? source.linksCount : 1
       return from.withTarget({ ...source, ...extended, linksCount })
     },
@@ -125,6 +125,12 @@ function siteCopier(
       return createdEntry(path, 'file')
     },
   }
+}
+
+/** Looks up the ACLs of a directory, which listings leave out. */
+async function accessListsOf(site: Site, path: string): Promise<Pick<TreeEntry, 'members' | 'defaults'>> {
+  const { members, defaults } = (await site.lookup(path)) ?? {}
+  return { members, defaults }
 }
 
 async function* counted(

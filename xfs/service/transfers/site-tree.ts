@@ -1,6 +1,6 @@
 import { asRoostError } from '../../../overlay/index.ts'
 import { displayName, staysReadable, temporaryBeside, type Tree, type TreeEntry } from '../../copy/index.ts'
-import { below, safeName } from '../../protocol/index.ts'
+import { below, safeName, type DirectoryModel } from '../../protocol/index.ts'
 import type { FileMetadata } from '../trees/index.ts'
 import type { Site, SiteEntry } from './sites/index.ts'
 
@@ -43,11 +43,9 @@ export class SiteTree implements Tree {
     return entry.type === 'link' ? { ...entry, target: entry.target ?? (await this.site.readLink(entry.path)) } : entry
   }
 
-  async makeDirectory(path: string, mode: number): Promise<TreeEntry> {
-    await this.site.makeDirectory(path, mode)
-    // What its entries will inherit limits their modes.
-    const { group, defaults } = (this.volume === undefined ? undefined : await this.site.lookup(path)) ?? {}
-    return { ...createdEntry(path, 'directory'), group, defaults }
+  async makeDirectory(path: string, mode: number, like?: DirectoryModel): Promise<TreeEntry> {
+    await this.site.makeDirectory(path, mode, like)
+    return createdEntry(path, 'directory')
   }
 
   async makeLink(path: string, target: string): Promise<TreeEntry> {

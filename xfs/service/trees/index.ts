@@ -1,3 +1,3 @@
-export { readMetadata, writeAccess, writeMetadata } from './metadata.ts'
+export { readMetadata, writeMetadata } from './metadata.ts'
 export { routes, treeRoutes } from './routes.ts'
-export type { FileMetadata, Subtree, SubtreeEntry, WrittenFiles } from './schemas.ts'
+export type { FileMetadata, Readers, Subtree, SubtreeEntry, WrittenFiles } from './schemas.ts'

@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from 'node:util'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import { accessChangesFor, type Entry, type VolumeSession } from '../../protocol/index.ts'
+import { accessChangesFor, isSameSharing, type Entry, type VolumeSession } from '../../protocol/index.ts'
 import type { FileMetadata } from './schemas.ts'
 
 interface Named {
@@ -16,7 +17,7 @@ export async function readMetadata(volume: VolumeSession, named: Named): Promise
 /** Sets an entry's metadata. No step on the way gives anyone access that neither the old nor the new metadata gives. */
 export async function writeMetadata(volume: VolumeSession, named: Named, metadata: FileMetadata): Promise<void> {
   const entry = await lookup(volume, named)
-  const { mode = entry.mode, modifiedMs, extended } = metadata
+  const { mode = entry.mode, copy, modifiedMs, extended } = metadata
   // Only an inode number can refer to a link itself. The numbers in a snapshot are those of other, live entries.
   if (/^\/*\.snap(\/|$)/.test(named.path)) throw new RoostError('EROFS', `${named.path}: snapshots are read-only`)
   const place = entry.type === 'link' ? { at: entry.inode, path: '' } : { path: named.path }
@@ -24,12 +25,12 @@ export async function writeMetadata(volume: VolumeSession, named: Named, metadat
   const time = modifiedMs === undefined ? {} : { modifiedMs }
   if (!extended) {
     try {
-      await set({ ...time, ...(mode !== entry.mode && { mode }) })
+      await set({ ...time, ...(mode !== entry.mode && { mode, ...(copy && { copy }) }) })
     } catch (thrown) {
       // Setting the time needs write access, which the owner of a read-only file can grant.
       if (asRoostError(thrown).code !== 'EACCES') throw thrown
       await set({ mode: entry.mode | 0o200 })
-      await set({ ...time, mode })
+      await set({ ...time, mode, ...(copy && { copy }) })
     }
     return
   }
@@ -38,23 +39,33 @@ export async function writeMetadata(volume: VolumeSession, named: Named, metadat
     name,
     Buffer.from(text, 'base64'),
   ])
-  // A group ceases to exist with its last member, and then grants nothing.
-  const groups = extended.group === undefined ? [] : (await volume.query('groups', { type: 'groups' })).names
-  const group = groups.find((name) => name === extended.group)
-  await writeAccess(volume, place, entry, { ...extended, group })
+  const isSame = isSameSharing(extended, entry) && isDeepStrictEqual(extended.defaults, entry.defaults)
+  const reshares = entry.type === 'directory' && !isSame
+  if (reshares) await writeAccess(volume, place, entry, extended)
+  // Setting the time and the attributes needs write access, which the owner of a read-only file can grant.
+  else if (!(entry.mode & 0o200)) await set({ mode: entry.mode | 0o200 })
   const setsOwner = owner !== undefined && owner !== entry.owner && (await volume.known()).owner === volume.memberId
-  await set({ ...time, mode, attributes: Object.fromEntries(attributes), ...(setsOwner && { owner }) })
+  await set({
+    ...time,
+    mode,
+    ...(copy && !reshares && { copy }),
+    attributes: Object.fromEntries(attributes),
+    ...(setsOwner && { owner }),
+  })
 }
 
 type AccessLists = { readonly [Field in 'group' | 'members' | 'defaults']?: Entry[Field] | undefined }
 
 /** Replaces the group and the ACLs of `entry`. It is private afterwards, until the caller sets its mode. */
-export async function writeAccess(
+async function writeAccess(
   volume: VolumeSession,
   place: { readonly at?: number; readonly path: string },
   entry: Entry,
-  { group, members = {}, defaults }: AccessLists,
+  { group: name, members = {}, defaults }: AccessLists,
 ): Promise<void> {
+  // A group ceases to exist with its last member, and then grants nothing.
+  const groups = name === undefined ? [] : (await volume.query('groups', { type: 'groups' })).names
+  const group = groups.find((one) => one === name)
   await volume.execute('entry', {
     type: 'set',
     place,

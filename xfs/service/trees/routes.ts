@@ -6,7 +6,15 @@ import type { Members } from '../members.ts'
 import { AS_MEMBER, AS_MEMBER_OR_JOB, json } from '../openapi.ts'
 import { listQuerySchema, lookQuerySchema, volumeParamsSchema, writableSchema } from '../schemas.ts'
 import { readMetadata, writeMetadata } from './metadata.ts'
-import { metadataSchema, roomQuerySchema, smallFilesSchema, subtreeSchema, writtenFilesSchema } from './schemas.ts'
+import {
+  type Readers,
+  readersSchema,
+  metadataSchema,
+  roomQuerySchema,
+  smallFilesSchema,
+  subtreeSchema,
+  writtenFilesSchema,
+} from './schemas.ts'
 
 export const routes = {
   subtree: route('GET /volumes/{volume}/subtree', {
@@ -26,6 +34,12 @@ export const routes = {
     ...AS_MEMBER,
     request: { params: volumeParamsSchema, query: lookQuerySchema, body: jsonBody(metadataSchema) },
     responses: json(z.object({}), 'The metadata was set'),
+  }),
+  readers: route('GET /volumes/{volume}/access', {
+    summary: 'List who can read and change an entry, and why',
+    ...AS_MEMBER,
+    request: { params: volumeParamsSchema, query: lookQuerySchema.pick({ path: true }) },
+    responses: json(readersSchema, 'The members whom its permissions name, and then everyone else'),
   }),
   room: route('GET /volumes/{volume}/room', {
     summary: 'Check whether an upload of any number of files can fit, before sending it',
@@ -70,6 +84,17 @@ export function treeRoutes({ files, members, parcels }: Dependencies) {
       const session = files.session(volume, members.memberOf(volume, context))
       await writeMetadata(session, { path, isLink: isLink === 'true' }, context.req.valid('json'))
       return context.json({}, 200)
+    })
+    .openapi(routes.readers, async (context) => {
+      const [{ volume }, place] = [context.req.valid('param'), context.req.valid('query')]
+      const session = files.session(volume, members.memberOf(volume, context))
+      const readers: Readers['readers'] = []
+      for (let from = 0; ;) {
+        const { path, former, next, ...page } = await session.query('readers', { type: 'readers', place, from })
+        readers.push(...page.readers)
+        if (next === undefined) return context.json({ path, readers, former }, 200)
+        from = next
+      }
     })
     .openapi(routes.room, async (context) => {
       const { volume } = context.req.valid('param')

@@ -11,9 +11,13 @@ const attributes = z
 export const metadataSchema = z
   .object({
     mode: mode.optional(),
+    copy: z.enum(['update', 'mirror', 'restore']).optional().openapi({
+      description: "Set if `mode` is that of a copy's source. Other members then gain no rights by it.",
+    }),
     modifiedMs: modifiedMs.optional(),
     extended: z.object({ owner: owner.optional(), group, attributes, members, defaults }).optional().openapi({
-      description: "Replaces the group, the attributes and both ACLs. Only the volume's owner can change the owner.",
+      description:
+        "Replaces the attributes, and a directory's group and ACLs. Only the volume's owner can change the owner.",
     }),
   })
   .openapi('FileMetadata')
@@ -52,6 +56,25 @@ export const subtreeSchema = z.object({
     .openapi({ description: 'If false, request the same directory with the last name as `after`.' }),
 })
 
+export const readersSchema = z.object({
+  path: z.string().openapi({ description: 'The path without symbolic links.' }),
+  readers: z.array(
+    z.object({
+      member: owner.optional().openapi({ description: 'Absent for all members who are not listed.' }),
+      mayRead: z.boolean(),
+      mayWrite: z.boolean(),
+      as: z.enum(['volume-owner', 'owner', 'acl', 'group', 'other']),
+      closedDepth: z.int().optional().openapi({
+        description: 'The number of names in the path of the first directory that the member cannot enter.',
+      }),
+    }),
+  ),
+  former: z.object({ mode, group, members }).optional().openapi({
+    description: 'What a file had before the upgrade to 0.5 closed it to some members.',
+  }),
+})
+export type Readers = z.infer<typeof readersSchema>
+
 export const smallFilesSchema = z.object({
   files: z
     .array(
@@ -72,7 +95,7 @@ export const roomQuerySchema = z.object({
 })
 
 export const writtenFilesSchema = z.object({
-  files: z.array(z.object({ mode: mode.optional(), hasAcl: z.boolean().optional() })),
+  files: z.array(z.object({ mode: mode.optional() })),
 })
 
 export type WrittenFiles = z.infer<typeof writtenFilesSchema>

@@ -95,15 +95,11 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
             self._remove(name, is_directory, float("inf") if maxdepth is None else maxdepth)
 
     def cp_file(self, path1: str, path2: str, *, _plan: list[tuple[str, str]] | None = None, **_: Any) -> None:
-        """Copies a file. Within a volume, no data moves."""
+        """Copies a file or makes a directory like another, with its permissions. Within a volume, no data moves."""
         if _plan is not None:
             _plan.append((self._strip_protocol(path1), self._strip_protocol(path2)))
-        elif self.info(path1)["type"] == "directory":
-            self.makedirs(path2, exist_ok=True)
-        elif self._split(path1)[0] == self._split(path2)[0]:
-            self._change_pair("copy", path1, path2)
         else:
-            self._upload(path2, self._contents("GET", path1).chunks(), "wb")
+            self._copy(path1, path2)
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
         """Moves files. Moving one file or directory within a volume is an atomic rename."""
@@ -135,11 +131,18 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
     def put_file(
         self, lpath: str, rpath: str, callback: Callback | None = None, mode: str = "overwrite", **_: Any
     ) -> None:
-        if os.path.isdir(lpath) or self._intrans:
-            super().put_file(lpath, rpath, callback or NoOpCallback(), mode=mode)
+        permissions, how = os.stat(lpath).st_mode & 0o777, "xb" if mode == "create" else "wb"
+        if os.path.isdir(lpath):
+            self._copy_directory(rpath, permissions)
             return
         with open(lpath, "rb") as file:
-            self._upload(rpath, _chunks(file, callback or NoOpCallback()), "xb" if mode == "create" else "wb")
+            chunks = _chunks(file, callback or NoOpCallback())
+            if not self._intrans:
+                self._upload(rpath, chunks, how, permissions)
+                return
+            with self.open(rpath, how) as deferred:
+                deferred.permissions = permissions
+                deferred.writelines(chunks)
 
     def _open(self, path: str, mode: str = "rb", **options: Any) -> RoostFile:
         if mode == "xb" and self.exists(path):
@@ -190,24 +193,44 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
                 raise OSError(errno.EINVAL, "cannot move a directory into itself", source)
         for source, target in pairs:
             if source in directories:
-                self.makedirs(target, exist_ok=True)
+                self._copy(source, target)
             elif self._split(source)[0] == self._split(target)[0]:
                 self._change_pair("rename", source, target)
             else:
-                self.cp_file(source, target)
-                self.rm_file(source)
+                self._contents("DELETE", source, headers=_if_unchanged(self._copy(source, target))).read()
         for source in sorted(directories - {target for _, target in pairs}, reverse=True):
             self.rmdir(source)
+
+    def _copy(self, source: str, target: str) -> Mapping[str, Any]:
+        """Copies one entry, and returns it."""
+        entry: Mapping[str, Any] = self._query("entry", source)
+        volume = self._split(source)[0]
+        if entry["type"] == "directory":
+            like = {field: entry[field] for field in ("group", "members", "defaults") if entry.get(field)}
+            self._copy_directory(target, entry["mode"], **({"like": {"volume": volume, **like}} if like else {}))
+        elif volume == self._split(target)[0]:
+            self._change_pair("copy", source, target)
+        else:
+            content = self._contents("GET", source, headers=_if_unchanged(entry)).chunks()
+            self._upload(target, content, "wb", entry["mode"] & 0o777)
+        return entry
+
+    def _copy_directory(self, path: str, permissions: int, **fields: object) -> None:
+        """Makes a directory, unless it exists. Its owner can always fill it."""
+        if not self.isdir(path):
+            self._make_parents(path)
+            self._change("make-directory", path, mode=permissions | 0o700, **fields)
 
     def _make_parents(self, path: str) -> None:
         if "/" in (parent := self._parent(path)):
             self.makedirs(parent, exist_ok=True)
 
-    def _upload(self, path: str, content: Iterable[bytes], mode: str) -> None:
+    def _upload(self, path: str, content: Iterable[bytes], mode: str, permissions: int) -> None:
         self._make_parents(path)
         headers = {"if-none-match": "*"} if mode == "xb" else {}
+        method, query = "POST" if mode == "ab" else "PUT", {"mode": f"{permissions:03o}"}
         try:
-            self._contents("POST" if mode == "ab" else "PUT", path, content=content, headers=headers).read()
+            self._contents(method, path, query=query, content=content, headers=headers).read()
         except OSError as error:
             if mode == "xb" and error.errno == errno.ESTALE:
                 raise _os_error(errno.EEXIST, path) from None
@@ -245,6 +268,7 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
 class RoostFile(AbstractBufferedFile):  # type: ignore[misc]
     """Reads one version of a file, or collects writes in a temporary file and uploads them when it is closed."""
 
+    permissions = 0o644
     _earlier_error: BaseException | None = None
     _is_discarded = False
 
@@ -284,7 +308,7 @@ class RoostFile(AbstractBufferedFile):  # type: ignore[misc]
     def _send(self) -> None:
         with self._spool:
             if not self._is_discarded:
-                self.fs._upload(self.path, _chunks(self._spool, NoOpCallback()), self.mode)
+                self.fs._upload(self.path, _chunks(self._spool, NoOpCallback()), self.mode, self.permissions)
 
 
 def _is_leaving_failed_block(earlier_error: BaseException | None) -> bool:
@@ -308,6 +332,10 @@ def _chunks(file: IO[bytes], callback: Callback) -> Iterator[bytes]:
     while chunk := file.read(CHUNK_BYTES):
         yield chunk
         callback.relative_update(len(chunk))
+
+
+def _if_unchanged(entry: Mapping[str, Any]) -> dict[str, str]:
+    return {"if-match": f'"{entry["version"]}"'}
 
 
 def _info(name: str, entry: Mapping[str, Any]) -> dict[str, Any]:

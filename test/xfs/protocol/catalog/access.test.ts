@@ -37,13 +37,13 @@ test.each([
 describe('an ACL', () => {
   test('prints like getfacl, and recalculates its mask unless one is given', () => {
     const fixture = new CatalogFixture()
-    fixture.write('/f', 1)
+    fixture.execute({ type: 'make-directory', ...place('/d'), mode: 0o644 })
     const all = ['user::rw-', 'user:OTHER:rw-', 'group::---']
-    expect(setAccess(fixture, '/f', 'u:OTHER:rw')).toEqual([...all, 'mask::rw-', 'other::r--'])
-    expect(setAccess(fixture, '/f', 'm::r', 'other::-')).toEqual([...all, 'mask::r--', 'other::---'])
-    expect(setAccess(fixture, '/f', '-user:OTHER')).toEqual(['user::rw-', 'group::r--', 'other::---'])
+    expect(setAccess(fixture, '/d', 'u:OTHER:rw')).toEqual([...all, 'mask::rw-', 'other::r--'])
+    expect(setAccess(fixture, '/d', 'm::r', 'other::-')).toEqual([...all, 'mask::r--', 'other::---'])
+    expect(setAccess(fixture, '/d', '-user:OTHER')).toEqual(['user::rw-', 'group::r--', 'other::---'])
     const changes = [{ of: 'mask', isDefault: false } as const, changeOf(`u:${OTHER}:x`) as AccessChange]
-    expect(fixture.execute({ type: 'set-access', ...place('/f'), changes })).toMatchObject({ entry: { mode: 0o610 } })
+    expect(fixture.execute({ type: 'set-access', ...place('/d'), changes })).toMatchObject({ entry: { mode: 0o610 } })
     for (const word of ['g:lab:r', 'user:ann', 'u::', '-u::r', 'mask:12D3:r']) expect(() => changeOf(word)).toThrow()
   })
 
@@ -116,31 +116,124 @@ describe('a group', () => {
     expect(fixture.query({ type: 'groups' })).toMatchObject({ names: [] })
   })
 
-  test("is managed by the volume's owner, and its members can assign their own files to it", () => {
+  test("is managed by the volume's owner, and its members can assign their own directories to it", () => {
     const fixture = shared()
-    fixture.write('/d/own', 1, { by: OTHER })
+    fixture.execute({ type: 'make-directory', by: OTHER, ...place('/d/own'), mode: 0o755 })
     fixture.execute({ type: 'set-group', name: 'board', given: [STORE], gone: [] })
     const give = (path: string, group: string) => fixture.execute({ type: 'set', by: OTHER, ...place(path), group })
     expect(() => fixture.execute({ type: 'set-group', by: OTHER, name: 'board', given: [OTHER], gone: [] })).toThrow(
       fails('EPERM'),
     )
     expect(() => give('/d/own', 'board')).toThrow(fails('EPERM'))
-    expect(() => give('/d/f', '')).toThrow(fails('EPERM'))
+    expect(() => give('/d', '')).toThrow(fails('EPERM'))
     expect(() => give('/d/own', 'none')).toThrow(fails('EINVAL'))
     expect(give('/d/own', '')).not.toHaveProperty('entry.group')
     fixture.execute({ type: 'set', by: OTHER, ...place('/d/own'), mode: 0 })
-    expect(fixture.write('/d/own', 2, { by: OWNER })).toHaveProperty('entry.sizeBytes', 2)
+    expect(fixture.write('/d/own/f', 2, { by: OWNER })).toHaveProperty('entry.sizeBytes', 2)
   })
 
   test('gains no rights when an ACL is added or removed', () => {
     const fixture = shared()
-    const write = () => fixture.write('/d/f', 2, { by: OTHER })
-    expect(setAccess(fixture, '/d/f', `u:${STORE}:rw`)).toEqual(expect.arrayContaining(['group::r--', 'mask::rw-']))
+    const write = () => fixture.write('/d/new', 2, { by: OTHER })
+    fixture.execute({ type: 'set', ...place('/d'), mode: 0o750 })
+    expect(setAccess(fixture, '/d', `u:${STORE}:rwx`)).toEqual(expect.arrayContaining(['group::r-x', 'mask::rwx']))
     expect(write).toThrow(fails('EACCES'))
-    fixture.execute({ type: 'set-access', ...place('/d/f'), changes: [{ of: 'mask', isDefault: false }] })
+    fixture.execute({ type: 'set-access', ...place('/d'), changes: [{ of: 'mask', isDefault: false }] })
     expect(write).toThrow(fails('EACCES'))
-    setAccess(fixture, '/d/f', 'g::rw')
+    setAccess(fixture, '/d', 'g::rwx')
     expect(write()).toHaveProperty('entry.sizeBytes', 2)
+  })
+})
+
+describe('a file', () => {
+  /** Has `/lab`, which is for a group with `OTHER` in it, and `/open`, with a file of mode 640. */
+  function volume(): CatalogFixture {
+    const fixture = new CatalogFixture()
+    fixture.execute({ type: 'set-group', name: 'lab', given: [OTHER], gone: [] })
+    for (const path of ['/lab', '/open']) fixture.execute({ type: 'make-directory', ...place(path), mode: 0o777 })
+    fixture.execute({ type: 'set', ...place('/lab'), group: 'lab' })
+    fixture.write('/open/f', 1)
+    fixture.execute({ type: 'set', ...place('/open/f'), mode: 0o640 })
+    return fixture
+  }
+  const pair = (type: 'rename' | 'link' | 'copy', from: string, to: string) => ({
+    type,
+    from: { path: from },
+    to: { path: to },
+  })
+  function isOpen(fixture: CatalogFixture, path: string): boolean {
+    try {
+      return fixture.query({ type: 'open', by: OTHER, ...place(path) }).type === 'file'
+    } catch (thrown) {
+      expect(thrown).toEqual(fails('EACCES'))
+      return false
+    }
+  }
+
+  test('is shared like its directory, less what its mode withholds', () => {
+    const fixture = volume()
+    const seen = [isOpen(fixture, '/open/f')]
+    setAccess(fixture, '/open', 'u:OTHER:rx')
+    seen.push(isOpen(fixture, '/open/f'))
+    setAccess(fixture, '/open', '-u:OTHER')
+    seen.push(isOpen(fixture, '/open/f'))
+    fixture.execute(pair('rename', '/open/f', '/lab/f'))
+    seen.push(isOpen(fixture, '/lab/f'))
+    fixture.execute({ type: 'set', ...place('/lab/f'), mode: 0o600 })
+    expect([...seen, isOpen(fixture, '/lab/f')]).toEqual([false, true, false, true, false])
+  })
+
+  test('has no group or ACL of its own', () => {
+    const fixture = volume()
+    expect(() => setAccess(fixture, '/open/f', 'u:OTHER:r')).toThrow(fails('ENOTDIR'))
+    expect(() => fixture.execute({ type: 'set', ...place('/open/f'), group: 'lab' })).toThrow(fails('ENOTDIR'))
+  })
+
+  test('is not shared while its names are in directories that differ', () => {
+    const fixture = volume()
+    fixture.execute(pair('link', '/open/f', '/lab/f'))
+    expect(isOpen(fixture, '/lab/f')).toBe(false)
+    fixture.execute({ type: 'remove', ...place('/open/f'), isDirectory: false })
+    expect(isOpen(fixture, '/lab/f')).toBe(true)
+  })
+
+  test.each(['rename', 'link'] as const)('cannot be taken elsewhere by %s by a member who cannot read it', (type) => {
+    expect(() => volume().execute({ ...pair(type, '/open/f', '/lab/f'), by: OTHER })).toThrow(fails('EACCES'))
+  })
+
+  test('is closed by a private file that is copied over it', () => {
+    const fixture = volume()
+    fixture.write('/lab/f', 2)
+    fixture.execute({ type: 'set', ...place('/open/f'), mode: 0o600 })
+    expect(fixture.execute(pair('copy', '/open/f', '/lab/f'))).toHaveProperty('entry.mode', 0o600)
+  })
+
+  test.each([
+    ['a new mode', [{ type: 'set', ...place('/lab/f'), mode: 0o600 }]],
+    [
+      'a move to a private directory',
+      [{ type: 'set', ...place('/open'), mode: 0o700 }, pair('rename', '/lab/f', '/open/g')],
+    ],
+    ['a private successor', [pair('rename', '/open/f', '/lab/f'), { type: 'set', ...place('/lab/f'), mode: 0o600 }]],
+  ] as const)('is closed in snapshots by %s, and comes back from them closed', (_, commands) => {
+    const fixture = volume()
+    fixture.write('/lab/f', 2)
+    fixture.execute({ type: 'make-snapshot', name: 's' })
+    expect(isOpen(fixture, '/.snap/s/lab/f')).toBe(true)
+    for (const command of commands) fixture.execute(command)
+    fixture.execute(pair('copy', '/.snap/s/lab/f', '/lab/old'))
+    expect([isOpen(fixture, '/.snap/s/lab/f'), isOpen(fixture, '/lab/old')]).toEqual([false, false])
+  })
+
+  test('names its readers, and what keeps the others out', () => {
+    const fixture = volume()
+    fixture.write('/lab/f', 2)
+    fixture.execute({ type: 'set', ...place('/lab'), mode: 0o750 })
+    expect(fixture.query({ type: 'readers', ...place('/lab/f'), from: 0 })).toHaveProperty('readers', [
+      { member: OWNER, mayRead: true, mayWrite: true, as: 'volume-owner' },
+      { member: OTHER, mayRead: true, mayWrite: false, as: 'group' },
+      { mayRead: false, mayWrite: false, as: 'other', closedDepth: 1 },
+    ])
   })
 })
 
@@ -173,7 +266,9 @@ describe('a refusal', () => {
     fixture.write('/key', 1)
     fixture.execute({ type: 'set', ...place('/key'), mode: 0o600 })
     expect(open(fixture, '/a b/hidden/f')).toContain("`roost fs acl -R 'home:/a b/hidden' user:OTHER:rX`")
-    expect(open(fixture, '/to-key')).toBe('ask OWNER to run `roost fs acl home:/key user:OTHER:rX`')
+    expect(open(fixture, '/to-key')).toBe(
+      'ask OWNER to run `roost fs acl home:/ user:OTHER:rX` and `roost fs chmod g+r home:/key`',
+    )
     expect(open(fixture, '/to-hidden')).not.toContain('hidden')
     expect(hintOf(() => fixture.write('/new', 1, { by: OTHER }))).toContain('-R home:/ user:OTHER:rwX`')
   })

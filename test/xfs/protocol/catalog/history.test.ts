@@ -82,13 +82,13 @@ describe('undelete', () => {
     for (const path of ['/private/a', '/b']) volume.write(path, 5)
     volume.execute({ type: 'set', place: { path: '/b' }, mode: 0o600 })
     volume.remove('/private/a', '/private', '/b')
-    expect(volume.trash(OTHER).map(({ path }) => path)).toEqual(['/b', '/private'])
-    const hidden = { place: { path: '/private/a' }, ids: [volume.trash().at(-1)!.id], to: { path: '/open/a' } }
-    expect(() => volume.execute({ type: 'undelete', by: OTHER, ...hidden, movesAside: false })).toThrow(
-      withCode('ENOENT'),
-    )
-    for (const to of [undefined, '/open/b'])
-      expect((await volume.undelete('/b', { by: OTHER, to })).failures).toEqual([withCode('EACCES')])
+    expect(volume.trash(OTHER)).toEqual([])
+    for (const { id, path } of volume.trash()) {
+      const hidden = { place: { path }, ids: [id], to: { path: '/open/a' }, movesAside: false }
+      expect(volume.execute({ type: 'undelete', by: OTHER, ...hidden })).toMatchObject({
+        outcomes: [{ code: 'ENOENT' }],
+      })
+    }
     volume.execute({ type: 'set-policy', quotaBytes: 9 })
     await volume.undelete('/private/a')
     expect(volume.stat('/private').mode).toBe(0o700)

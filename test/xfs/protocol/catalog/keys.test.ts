@@ -235,7 +235,7 @@ test("a key's time ignores changes of metadata", () => {
     { type: 'set', place, mode: 0o644 },
     { type: 'set', place, modifiedMs: 1 },
     { type: 'set-attributes', place, given: { a: new Uint8Array(1) }, gone: [] },
-    { type: 'set-access', place, changes: [] },
+    { type: 'set-access', place: { path: '/d' }, changes: [{ of: 'group', isDefault: false, rights: 5 }] },
     { type: 'remove', place: { path: '/backup' }, isDirectory: false },
   ] as const)
     expect([command, advances(command)]).toEqual([command, false])

@@ -48,7 +48,7 @@ test("only the volume's owner manages snapshots, and others read them with the p
   expect(() => fixture.query({ type: 'open', by: OTHER, ...place('/.snap/monday/secret') })).toThrow(fails('EACCES'))
 })
 
-test('a closed root also closes the snapshots, but a logged copy still applies', () => {
+test('a closed root also closes the snapshots, but a copy in an earlier log still applies', () => {
   const fixture = new CatalogFixture()
   fixture.write('/f', 1)
   fixture.execute({ type: 'make-directory', ...place('/d'), mode: 0o777 })
@@ -75,5 +75,7 @@ test('a closed root also closes the snapshots, but a logged copy still applies',
   expect(openSmall()).not.toMatchObject({ extents: [{ bytes: 1 }] })
   expect(fixture.query({ type: 'open', ...place(path) })).toMatchObject({ type: 'file' })
   const logged = fixture.catalog.command({ ...copy, atMs: 0 }, 'command')
-  expect(fixture.catalog.apply(logged, { index: 99, atMs: 0, peer: STORE })).toMatchObject({ type: 'entry' })
+  expect(fixture.catalog.migration.apply(logged, { index: 99, atMs: 0, peer: STORE }, 7)).toMatchObject({
+    type: 'entry',
+  })
 })

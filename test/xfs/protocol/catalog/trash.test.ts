@@ -23,16 +23,12 @@ async function play(volume: History, script: string): Promise<History> {
 describe.each([5, 6])('in format %i', (format) => {
   const START = 'mkdir /open 777; mkdir /private 700; mkdir /d; write /d/f'
 
-  /** Tries to copy every file in the trash as another member, without asking for a listing first. */
-  function countReadable(volume: History): number {
-    for (const { id, path } of volume.trash().filter(({ type }) => type === 'file'))
-      try {
-        const to = { path: `/open/${id}` }
-        volume.execute({ type: 'undelete', by: OTHER, place: { path }, ids: [id], to, movesAside: false })
-      } catch (error: any) {
-        if (!['ENOENT', 'EACCES'].includes(error.code)) throw error
-      }
-    return foundIn(volume, 'true', { path: '/open' }).length
+  /** Copies the oldest version in the trash to an open directory, and reports whether another member can read it. */
+  function comesBackOpen(volume: History): boolean {
+    const [{ id, path }] = volume.trash().toSorted((one, other) => one.id - other.id) as any
+    const to = { path: `/open/${volume.catalog.rows.inodes.size}` }
+    volume.execute({ type: 'undelete', place: { path }, ids: [id], to, movesAside: false })
+    return (volume.stat(to.path).mode & 0o044) !== 0
   }
 
   test.each([
@@ -41,25 +37,36 @@ describe.each([5, 6])('in format %i', (format) => {
     ['write /d/f', 'mv /d/f /d/g; chmod 600 /d/g'],
     ['write /d/f', 'mv /d/f /private/f'],
     ['write /d/f', 'mv /d /private/d; rm /private/d/f /private/d'],
-    ['write /d/f; rm /d/f /d; undelete /d', 'chmod 600 /d/f; mv /d/f /d/g'],
     ['write /d/t; mv /d/t /d/f', 'chmod 600 /d/f'],
-    ['write /d/t; mv /d/t /d/f', 'mv /d/f /private/f'],
     ['mv /d/f /d/f~; write /d/f; rm /d/f~', 'chmod 600 /d/f'],
     ['rm /d/f; write /d/f', 'chmod 600 /d/f'],
-    ['rm /d/f', 'mv /d /private/d'],
-    ['rm /d/f', 'chmod 700 /d; rm /d'],
-    ...(format < 6 ? [] : [['rm /d/f', 'mv /d /private/d; mkdir /d']]),
-  ])('the version from `%s` is closed to others by `%s`', async (change, closing) => {
-    expect(countReadable(await play(new History(format), `${START}; ${change}`))).toBe(1)
+    // Earlier formats did not record an entry's directory and successor.
+    ...(format < 6
+      ? []
+      : [
+          ['write /d/t; mv /d/t /d/f', 'mv /d/f /private/f'],
+          ['write /d/f; rm /d/f /d; undelete /d', 'chmod 600 /d/f; mv /d/f /d/g'],
+          ['rm /d/f', 'mv /d /private/d'],
+          ['rm /d/f', 'chmod 700 /d; rm /d'],
+          ['rm /d/f', 'mv /d /private/d; mkdir /d'],
+        ]),
+  ])('the version from `%s` comes back closed after `%s`', async (change, closing) => {
+    expect(comesBackOpen(await play(new History(format), `${START}; ${change}`))).toBe(true)
     const volume = await play(new History(format), `${START}; ${change}; ${closing}`)
-    expect(countReadable(volume)).toBe(0)
+    expect(comesBackOpen(volume)).toBe(false)
     volume.reload()
-    expect(countReadable(volume)).toBe(0)
+    expect(comesBackOpen(volume)).toBe(false)
   })
 
-  test("a member restores a colleague's tree that takes several commands", async () => {
+  test("a member restores a colleague's large tree only after removing it themselves", async () => {
     const files = Array.from({ length: 200 }, (_, at) => `/open/d/${at}`).join(' ')
-    const volume = await play(new History(format), `${START}; mkdir /open/d 777; write ${files}; rm ${files} /open/d`)
+    const volume = await play(
+      new History(format),
+      `${START}; mkdir /open/d 777; write ${files} /open/own; rm /open/own`,
+    )
+    for (const path of [...files.split(' '), '/open/d'])
+      volume.execute({ type: 'remove', by: OTHER, place: { path }, isDirectory: path === '/open/d' })
+    await expect(volume.undelete('/open/own', { by: OTHER })).rejects.toMatchObject({ code: 'ENOENT' })
     expect(await volume.undelete('/open/d', { by: OTHER })).toMatchObject({ restoredCount: 201, failures: [] })
   })
 
@@ -160,19 +167,16 @@ describe.each([5, 6])('in format %i', (format) => {
 describe.each([5, 6])('in format %i, undelete of a private directory', (format) => {
   const START = 'mkdir /out 700; mkdir /out/d; write /out/f /out/d/g /top; rm7 /out/f /out/d/g /out/d /out /top'
 
-  test('restores nothing into an open successor, and everything once that is closed', async () => {
+  test('closes what it restores into an open successor', async () => {
     const volume = await play(new History(format), `${START}; mkdir /out`)
-    const failures = ['/out/d', '/out/d/g', '/out/f'].map((path) => ({ path, code: 'EPERM' }))
-    const result = await volume.undelete('/', { sinceMs: 0 })
-    expect(result.failures.toSorted((one, other) => one.path.localeCompare(other.path))).toEqual(failures)
-    expect(result.restoredCount).toBe(1)
-    await play(volume, 'chmod 700 /out')
-    expect(await volume.undelete('/out')).toMatchObject({ restoredCount: 3, failures: [] })
+    expect(await volume.undelete('/', { sinceMs: 0 })).toMatchObject({ restoredCount: 4, narrowedCount: 2 })
+    const modes = ['/out/d', '/out/d/g', '/out/f', '/top'].map((path) => volume.stat(path).mode)
+    expect(modes).toEqual([0o700, 0o644, 0o600, 0o644])
   })
 
-  test('does not take an open successor from the trash', async () => {
-    const volume = await play(new History(format), `${START}; mkdir /out; rm /out`)
-    expect(await volume.undelete('/out/f')).toMatchObject({ restoredCount: 0 })
+  test('closes it also if the open successor comes from the trash', async () => {
+    const volume = await play(new History(format), `${START}; mkdir /out; rm /out; undelete /out/f`)
+    expect(volume.stat('/out/f').mode).toBe(0o600)
   })
 
   test.each([
@@ -187,11 +191,12 @@ describe.each([5, 6])('in format %i, undelete of a private directory', (format) 
 test('a restored version is as closed as its file is now', async () => {
   const volume = await play(new History(), 'mkdir /private 700; mkdir /d; write /f /f /d/g /d/g; chmod 640 /f')
   await play(volume, 'mv /d /private/d; undelete /f; undelete /d/g; write /h /h; mv /h /private/h; undelete /h')
-  expect(['/f', '/d', '/h'].map((path) => volume.stat(path).mode)).toEqual([0o640, 0o700, 0o600])
+  expect(['/f', '/d/g', '/h'].map((path) => volume.stat(path).mode)).toEqual([0o600, 0o600, 0o600])
 })
 
 test('only an owner purges, and a tree only on request', async () => {
-  const volume = await play(new History(), 'mkdir /d 777; write /d/a /d/a /d/a /d/b; rm /d/a /d/b')
+  const volume = await play(new History(), 'mkdir /d 777; write /d/a /d/a /d/a /d/b; rm /d/a')
+  volume.execute({ type: 'remove', by: OTHER, place: { path: '/d/b' }, isDirectory: false })
   const purge = (path: string, more = {}) => purgeTrash(volume.session(), { path, ...more })
   expect((await purgeTrash(volume.session(OTHER), { path: '/d/b' })).failures).toEqual([
     { path: '/d/b', code: 'EPERM' },

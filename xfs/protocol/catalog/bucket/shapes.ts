@@ -14,6 +14,8 @@ const optionalNumber = shape.optional(number)
 const key = shape.text(8_192)
 const tag = shape.text(256)
 const details = shape.text(NOTE_DETAILS_CHARS_MAX)
+/** The mode of the file that is being copied. Other new files get 644. */
+const sourceMode = shape.optional(shape.integer(0, 0o777))
 const partNumber = shape.integer(1, PARTS_COUNT_MAX)
 
 /**
@@ -38,6 +40,8 @@ export const multipartShape = shape.record({
   version: number,
   /** The total size of the parts. */
   sizeBytes: number,
+  /** The mode bits that the sources of all copied parts have. */
+  mode: optionalNumber,
 })
 export type Multipart = ShapeOf<typeof multipartShape>
 
@@ -66,8 +70,7 @@ export function bucketCommands<Data extends object>(data: Shape<Data>) {
         parts: shape.record({ version: number, chosen: shape.bytes(PARTS_COUNT_MAX / 8 + 1) }),
       }),
       note: noteShape,
-      /** The mode of a new file, if not 644. */
-      mode: shape.optional(shape.integer(0, 0o777)),
+      mode: sourceMode,
       modifiedMs: optionalNumber,
       ifVersion: optionalNumber,
       upload: optionalNumber,
@@ -75,7 +78,16 @@ export function bucketCommands<Data extends object>(data: Shape<Data>) {
     /** Deletes a key if it exists. */
     'delete-key': shape.record({ ...by, key, ifVersion: optionalNumber }),
     'start-multipart': shape.record({ ...by, key, details }),
-    'put-part': shape.record({ ...by, key, upload: number, number: partNumber, sizeBytes: number, data, tag }),
+    'put-part': shape.record({
+      ...by,
+      key,
+      upload: number,
+      number: partNumber,
+      sizeBytes: number,
+      data,
+      tag,
+      mode: sourceMode,
+    }),
     'abort-multipart': shape.record({ ...by, key, upload: number }),
   }
 }

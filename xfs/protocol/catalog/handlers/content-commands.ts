@@ -34,6 +34,7 @@ export function writeFile(
   if (!state.maps.finish(written, verifyExtents(state, attested), sizeBytes))
     throw posixError('EINVAL', place.path, `the number of chunks does not match a size of ${sizeBytes} bytes`)
   const bytes = { sizeBytes, map: sizeBytes === 0 ? undefined : written, version: index }
+  if (target.inode !== undefined) state.access.overwrite(target.inode, mode, by)
   return commitContents(
     state,
     target,
@@ -107,7 +108,12 @@ export function copyFile(
   if (map !== undefined) state.maps.copy(map, index)
   // S3's ETag and metadata describe the contents.
   const bytes = { sizeBytes, map: map && index, version: index, ...(note && { note }) }
-  return commitContents(state, target, bytes, { mode: mode & 0o777, by, atMs, groupMs })
+  const { directory, name = '' } = target
+  if (target.inode !== undefined) state.access.overwrite(target.inode, mode, by)
+  const inode =
+    target.inode ?? createInode(state, directory, name, { type: 'file', mode: mode & 0o777, owner: by }, atMs)
+  if (target.inode === undefined) state.access.restore({ directory, inode }, source, tree)
+  return commitContents(state, { ...target, inode }, bytes, { mode, by, atMs, groupMs })
 }
 
 export function truncateFile(

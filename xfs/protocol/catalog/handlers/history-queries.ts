@@ -1,7 +1,7 @@
 import { weigh, type PeerId } from '../../../../overlay/index.ts'
 import type { ChangeEvent, TrashEntry } from '../history-messages.ts'
 import type { Change, Location } from '../history-rows.ts'
-import { canonicalPath, isAtOrBelow, Lineage, maySee } from '../history/index.ts'
+import { canonicalPath, isAtOrBelow, maySee } from '../history/index.ts'
 import type { CatalogQuery, CatalogReply } from '../messages.ts'
 import { namesOf } from '../path.ts'
 import type { InodeType } from '../rows.ts'
@@ -10,7 +10,7 @@ import type { CatalogState } from './state.ts'
 
 /**
  * Queries about the trash and the change log. A member sees a path only if they could have found it at the time, and
- * if no directory on it is closed to them now.
+ * if no directory on it is closed to them now. In the trash, they see only what they own or have removed.
  */
 
 /** A page ends at this weight. That leaves room in the reply for one more item with the longest paths. */
@@ -29,7 +29,7 @@ export function answerHistoryQuery(
   return query.type === 'trash' ? listTrash(state, query, by) : listChanges(state, query, by)
 }
 
-function listTrash({ tree, trash }: CatalogState, query: QueryOf<'trash'>, by: number): CatalogReply {
+function listTrash({ tree, trash, access }: CatalogState, query: QueryOf<'trash'>, by: number): CatalogReply {
   // A file that was overwritten through a symbolic link is kept under the link's target.
   const own = canonicalPath(tree, query.path, by, { isLink: true })
   const path = trash.at(own).next().done ? canonicalPath(tree, query.path, by) : own
@@ -37,15 +37,13 @@ function listTrash({ tree, trash }: CatalogState, query: QueryOf<'trash'>, by: n
   const entries: TrashEntry[] = []
   const { evictedMs } = trash
   const page = { type: 'trash', path, entries, ...(evictedMs !== undefined && { evictedMs }) } as const
-  const lineage = new Lineage({ tree, trash })
   let weight = 0
   for (const { key, id, trashed } of trash.within(path, query.from)) {
     const current = lookUp(tree, trashed, by, depth)
-    const access = lineage.accessOf(trashed, by)
-    if (current === 'hidden' || access === 'hidden') continue
+    if (current === 'hidden' || !access.isInOwnTrash(trashed, by)) continue
     if (weight > PAGE_WEIGHT) return { ...page, next: key }
     const { number, inode, reason, atMs, groupMs, remover } = trashed
-    const database = lineage.databaseOf(trashed)
+    const database = trash.databaseOf(trashed)
     const entry = {
       id,
       path: trashed.path,
@@ -59,7 +57,6 @@ function listTrash({ tree, trash }: CatalogState, query: QueryOf<'trash'>, by: n
       idleMs: Math.max(0, atMs - inode.changedMs),
       ...(remover !== undefined && { remover }),
       ...(database !== undefined && { database }),
-      ...(access === 'closed' && { isClosed: true }),
     }
     entries.push(current === 'missing' ? entry : { ...entry, currentType: current })
     weight += weigh(entries.at(-1))

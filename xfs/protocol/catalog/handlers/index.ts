@@ -13,7 +13,7 @@ export {
   reclaimSpace,
   setPolicy,
 } from './volume-commands.ts'
-export { createEntry, linkEntry, removeEntry, renameEntry } from './tree-commands.ts'
+export { createEntry, linkEntry, makeDirectory, removeEntry, renameEntry } from './tree-commands.ts'
 export { setAccess, setAttributes, setMetadata } from './metadata-commands.ts'
 export { addToDraft, amendFile, copyFile, requireReplaceable, stageExtents, writeFile } from './content-commands.ts'
 export { writeFiles } from './parcel-command.ts'
@@ -36,7 +36,6 @@ export { admitMountBatch, applyMountBatch } from './mount-commands.ts'
 export { expireMountLeases } from './mount-leases.ts'
 export { answerMountQuery, requireMountedVolume } from './mount-queries.ts'
 export { answerHistoryQuery } from './history-queries.ts'
-export { admitUndelete, purgeTrash, undelete } from './undelete-command.ts'
+export { purgeTrash, undelete } from './undelete-command.ts'
 export { archiveFiles, requireArchiveNode, unarchiveChunks } from './archive-commands.ts'
 export { listForArchive, readArchiveBlock } from './archive-queries.ts'
-export { admitSnapshotSource } from './snapshot-access.ts'

@@ -5,7 +5,7 @@ import type { CatalogReply } from '../messages.ts'
 import { wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
 import type { Inode } from '../rows.ts'
-import { ROOT, type Tree } from '../tree.ts'
+import { ROOT, type ExistingPath, type Tree } from '../tree.ts'
 import { setContents } from './content-commands.ts'
 import { ifFound, requireKeyWritable, requireNoDirectoryLink, requireVersion } from './key-paths.ts'
 import { dropMultipart, finishData, joinParts, requireMultipart } from './multipart-commands.ts'
@@ -38,9 +38,11 @@ export function putKey(
     return annotate(state, inode, command)
   }
   // The parts already count against the quota.
-  const countedBytes = upload === undefined ? 0 : requireMultipart(state, { key, upload }, by).sizeBytes
-  const target = requireKeyWritable(state, { ...command, sizeBytes: sizeBytes - countedBytes }, by)
+  const multipart = upload === undefined ? undefined : requireMultipart(state, { key, upload }, by)
+  const target = requireKeyWritable(state, { ...command, sizeBytes: sizeBytes - (multipart?.sizeBytes ?? 0) }, by)
+  const original = source.type === 'copy' ? findOriginal(state, source.key, by) : undefined
   const map = buildMap(state, command, by, index)
+  const mode = command.mode ?? multipart?.mode
 
   // Nothing can fail from here on.
   if (upload !== undefined) dropMultipart(state, upload)
@@ -54,9 +56,11 @@ export function putKey(
   for (const name of target.missing)
     directory = createInode(state, directory, name, { ...DIRECTORY, owner: by, isImplicit: true }, atMs)
   if (isDirectory && inode !== undefined) state.changes.recordInode('metadata', inode, atMs)
-  const made = isDirectory ? DIRECTORY : { ...FILE, mode: command.mode ?? FILE.mode }
+  const made = isDirectory ? DIRECTORY : { ...FILE, mode: mode ?? FILE.mode }
   inode ??= createInode(state, directory, target.name, { ...made, owner: by }, atMs)
   if (replaced?.type === 'file') keepAccess(state.tree, inode, replaced)
+  if (target.inode === undefined && original) state.access.restore({ directory, inode }, original.found, original.tree)
+  else if (!isDirectory && target.inode !== undefined && mode !== undefined) state.access.overwrite(inode, mode, by)
   if (!isDirectory)
     setContents(
       state,
@@ -112,6 +116,13 @@ function keepAccess(tree: Tree, number: number, { owner, mode, group, members }:
   tree.setInode(number, { ...inode, owner, mode, ...(group && { group }), ...(members && { members }) })
 }
 
+function findOriginal(state: CatalogState, key: string, by: number): { tree: Tree; found: ExistingPath } {
+  const { tree, place } = state.selectTree({ path: `/${key}` })
+  const found = tree.findExisting(place, by)
+  tree.require('read', found.inode, by, found.path)
+  return { tree, found }
+}
+
 /** Builds the map of the new contents and returns its number. */
 function buildMap(
   state: CatalogState,
@@ -121,9 +132,8 @@ function buildMap(
 ): number | undefined {
   if (source.type === 'data') return finishData(state, source, { key, sizeBytes, by, index })
   if (source.type === 'parts') return joinParts(state, { ...source, upload }, { key, sizeBytes, by, index })
-  const { tree, place } = state.selectTree({ path: `/${source.key}` })
-  const { inode, path } = tree.findExisting(place, by)
-  tree.require('read', inode, by, path)
+  const { tree, found } = findOriginal(state, source.key, by)
+  const { inode, path } = found
   const original = tree.inode(inode)
   if (original.version !== source.version || original.sizeBytes !== sizeBytes) throw posixError('ESTALE', path)
   if (original.map === undefined || sizeBytes === 0) return undefined

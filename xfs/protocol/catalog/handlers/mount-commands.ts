@@ -284,9 +284,10 @@ function setMetadata(
   { mode, modifiedMs, ...unix }: Metadata,
   atMs: number,
 ): void {
-  const inode = tree.inode(number)
+  const { former, ...inode } = tree.inode(number)
   tree.setInode(number, {
     ...inode,
+    ...(mode === undefined && former && { former }),
     changedMs: atMs,
     mode: mode ?? inode.mode,
     modifiedMs: modifiedMs ?? inode.modifiedMs,

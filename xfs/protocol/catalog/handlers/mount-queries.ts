@@ -9,7 +9,7 @@ import { ROOT, type ExistingPath } from '../tree.ts'
 import { requireReplaceable } from './content-commands.ts'
 import { mountKeyOf, requireUndelegated } from './delegations.ts'
 import { inodeKeyOf, requireReachable, type Viewer } from './inode-access.ts'
-import { describeInode, locateExtents } from './replies.ts'
+import { locateExtents } from './replies.ts'
 import type { CatalogState } from './state.ts'
 
 /** The largest file whose map comes with a listing. Reading a larger one takes longer than a round trip. */
@@ -88,16 +88,9 @@ function describeAspect(viewer: Viewer, found: ExistingPath, aspect: Aspect): Vi
   switch (aspect.type) {
     case 'stat':
       return {}
-    case 'details': {
+    case 'details':
       tree.require('enter', ROOT, by, path)
-      const { group, members = {}, defaults } = describeInode(state, inode, tree)
-      return {
-        ...(target && { target }),
-        ...(attributes && { attributes }),
-        access: { ...(group && { group }), members },
-        ...(defaults && { defaultMembers: defaults.members }),
-      }
-    }
+      return { ...(target && { target }), ...(attributes && { attributes }) }
     case 'list': {
       tree.require('read', inode, by, path)
       const isSearchable = tree.may('enter', inode, by)

@@ -53,7 +53,7 @@ export function startMultipart(
 }
 
 export function putPart(state: CatalogState, command: CommandOf<'put-part'>, by: number, index: number): CatalogReply {
-  const { key, upload, number, sizeBytes, data, tag, atMs } = command
+  const { key, upload, number, sizeBytes, data, tag, mode, atMs } = command
   const multipart = requireMultipart(state, command, by)
   const replaced = state.rows.parts.get(rowKey(upload, number))
   const moreBytes = sizeBytes - (replaced?.sizeBytes ?? 0)
@@ -63,7 +63,8 @@ export function putPart(state: CatalogState, command: CommandOf<'put-part'>, by:
   state.retention.quota.use(moreBytes, by)
   state.rows.parts.set(rowKey(upload, number), { number, map, sizeBytes, changedMs: atMs, tag })
   const progress = { activeMs: state.atMs, version: index, sizeBytes: multipart.sizeBytes + moreBytes }
-  state.rows.multiparts.set(rowKey(upload), { ...multipart, ...progress })
+  const copied = mode !== undefined && { mode: mode & (multipart.mode ?? mode) }
+  state.rows.multiparts.set(rowKey(upload), { ...multipart, ...progress, ...copied })
   return { type: 'done' }
 }
 

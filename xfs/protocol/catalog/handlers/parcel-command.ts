@@ -24,7 +24,7 @@ export function writeFiles(
           ? { type: 'put-key', by, atMs, key: path.slice(1), note, ...file, source: { type: 'data', ...attested } }
           : { type: 'write', by, atMs, place: { path }, mode, ...file, ...attested },
       )
-      return reply.type === 'entry' ? { mode: reply.entry.mode, ...(reply.entry.members && { hasAcl: true }) } : {}
+      return reply.type === 'entry' ? { mode: reply.entry.mode } : {}
     } catch (thrown) {
       // The sender writes this file by itself, and so learns the reason.
       if (thrown instanceof RoostError) return {}

@@ -9,6 +9,7 @@ import { posixError } from '../posix.ts'
 import type { Volume } from '../rows.ts'
 import { ROOT, type ExistingPath, type Tree } from '../tree.ts'
 import { describeInode, entryReply, entryReplyWithDeadlines, locateExtents, summarizeInode } from './replies.ts'
+import { listReaders } from './readers-query.ts'
 import type { CatalogState } from './state.ts'
 import { listSubtree } from './subtree-query.ts'
 
@@ -20,7 +21,7 @@ const SEEN_COUNT_MAX = 10_000
 /** Answers a query about a path, which a node sends on behalf of a member. */
 export function answerPathQuery(
   state: CatalogState,
-  query: Extract<CatalogQuery, { type: 'look' | 'list' | 'subtree' | 'names' | 'find' | 'open' | 'locks' }>,
+  query: Extract<CatalogQuery, { type: 'look' | 'readers' | 'list' | 'subtree' | 'names' | 'find' | 'open' | 'locks' }>,
   peer: PeerId,
 ): CatalogReply {
   state.requireAllowed('fs.read', query.by, peer)
@@ -36,6 +37,7 @@ export function answerPathQuery(
       tree,
       tree === state.tree ? entryReplyWithDeadlines(state, resolved) : entryReply(state, resolved.inode, tree),
     )
+  if (query.type === 'readers') return listReaders(state, tree, resolved, query.from)
   tree.require('read', resolved.inode, by, resolved.path)
   if (query.type === 'find') return findEntries(state, tree, resolved, query, by)
   if (query.type === 'subtree') return listSubtree(state, tree, resolved, { after: query.after, by })

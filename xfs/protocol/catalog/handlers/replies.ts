@@ -27,6 +27,7 @@ export function describeInode(state: CatalogState, number: number, tree: Tree): 
     generation: _generation,
     parent: _parent,
     note: _note,
+    former: _former,
     unix: _unix,
     isImplicit: _isImplicit,
     owner,
@@ -47,14 +48,9 @@ export function describeInode(state: CatalogState, number: number, tree: Tree): 
 
 /** Describes an inode for a listing, without the fields that can be large. */
 export function summarizeInode(state: CatalogState, number: number, tree: Tree): Entry {
-  const {
-    attributes: _attributes,
-    target: _target,
-    members: _members,
-    defaults: _defaults,
-    ...entry
-  } = describeInode(state, number, tree)
-  return entry
+  const { attributes: _attributes, target: _target, members, defaults, ...entry } = describeInode(state, number, tree)
+  const hasAcl = entry.type === 'directory' && (defaults !== undefined || Object.keys(members ?? {}).length > 0)
+  return hasAcl ? { ...entry, hasAcl } : entry
 }
 
 export function describeVolume(
@@ -100,7 +96,7 @@ export function locateExtents(state: CatalogState, extents: readonly Extent[]): 
   return { stores, extents: placed }
 }
 
-function describeRights(state: CatalogState, members: MemberRights): MemberRights {
+export function describeRights(state: CatalogState, members: MemberRights): MemberRights {
   return Object.fromEntries(
     Object.entries(members).map(([member, rights]) => [
       member === GROUP ? member : state.peers.peerOf(Number(member)),

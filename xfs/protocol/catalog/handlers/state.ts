@@ -11,7 +11,8 @@ import { volumeNameOf, type VolumeId } from '../../objects.ts'
 import { ChangedMaps } from '../changed-maps.ts'
 import { FileMaps } from '../file-maps.ts'
 import type { Health, IsCopyLost } from '../health.ts'
-import { ChangeLog, Lineage, Trash } from '../history/index.ts'
+import { AccessRules } from '../access-rules.ts'
+import { ChangeLog, Trash } from '../history/index.ts'
 import { VolumeGrants } from '../volume-grants.ts'
 import { Locks } from '../locks.ts'
 import { MemberGroups } from '../member-groups.ts'
@@ -85,6 +86,7 @@ export class CatalogState {
   readonly changedMaps: ChangedMaps
   readonly changes: ChangeLog
   readonly trash: Trash = new Trash(this)
+  readonly access: AccessRules = new AccessRules(this)
   readonly locks: Locks
   readonly groups: MemberGroups
   readonly peers: Peers
@@ -94,6 +96,8 @@ export class CatalogState {
   readonly host: CatalogHost
   /** The group time of the command being applied. During a query, the time of the last command. */
   atMs = 0
+  /** The number of the member whose command is being applied. */
+  by: number | undefined
   /** Set during a stale read, which can neither record an authorisation nor recall a delegation. */
   staleRead: { readonly isAuthorized: boolean } | undefined
 
@@ -117,11 +121,6 @@ export class CatalogState {
   /** Discards what was derived from the rows, because they have been replaced. */
   forget(): void {
     for (const view of [this.peers, this.maps, this.tree, this.trash]) view.forget()
-  }
-
-  /** Returns what limits the permissions of the entries that one command restores from the trash. */
-  lineage(): Pick<Lineage, 'narrowed' | 'guardsOf'> {
-    return new Lineage(this)
   }
 
   get volume(): Volume | undefined {
@@ -178,9 +177,9 @@ export class CatalogState {
     return this.selectTree(place)
   }
 
-  /** Selects the live tree or that of a snapshot for a command, which `admitSnapshotSource` has checked. */
+  /** Selects the live tree or that of a snapshot. */
   selectTree(place: Place): { readonly tree: Tree; readonly place: Place } {
-    return this.snapshots.resolve(place) ?? { tree: this.tree, place }
+    return this.snapshots.resolve(place, this.tree) ?? { tree: this.tree, place }
   }
 
   /** Derives the key that allows reading a map's blocks. It is only handed out when the file is opened. */

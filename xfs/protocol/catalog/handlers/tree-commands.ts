@@ -1,3 +1,5 @@
+import { volumeNameOf } from '../../objects.ts'
+import { groupRights, type Access, type DirectoryModel } from '../access.ts'
 import type { EntryName } from '../entry-names.ts'
 import type { TrashCause } from '../history-rows.ts'
 import type { CatalogReply } from '../messages.ts'
@@ -21,12 +23,45 @@ export function createEntry(
   return entryReply(state, createInode(state, resolved.directory, name, { ...made, owner: by }, atMs))
 }
 
+/** Makes a directory. With `like`, it has that group and those ACLs, and inherits none. */
+export function makeDirectory(state: CatalogState, command: CommandOf<'make-directory'>, by: number): CatalogReply {
+  const { like, mode, isImplicit } = command
+  const access = like && accessLike(state, like, mode, by)
+  const reply = createEntry(state, command, by, {
+    type: 'directory',
+    mode,
+    linksCount: 2,
+    ...(isImplicit && { isImplicit }),
+  })
+  if (!access || reply.type !== 'entry') return reply
+  const { group: _group, members: _members, defaults: _defaults, ...inode } = state.tree.inode(reply.entry.inode)
+  state.tree.setInode(reply.entry.inode, { ...inode, ...access })
+  return entryReply(state, reply.entry.inode)
+}
+
+/** Leaves out a group that the member cannot assign. Its members then count as others, and must not gain by that. */
+function accessLike(state: CatalogState, like: DirectoryModel, mode: number, by: number): Access {
+  const { tree, peers } = state
+  const { volume, group, members = {}, defaults } = like
+  const inGroup = group && volume === volumeNameOf(state.requireVolume().id) ? tree.membersOf(group) : []
+  const keepsGroup = inGroup.includes(by) || (inGroup.length > 0 && tree.ownsVolume(by))
+  const lost = group && !keepsGroup ? 7 & ~(groupRights({ mode, members }) & (mode >> 3)) : 0
+  return {
+    mode: mode & ~lost,
+    ...(keepsGroup && group && { group }),
+    ...(like.members && { members: peers.numbered(members) }),
+    ...(defaults && { defaults: { ...defaults, members: peers.numbered(defaults.members) } }),
+  }
+}
+
 export function linkEntry(state: CatalogState, { from, to, atMs }: CommandOf<'link'>, by: number): CatalogReply {
-  const { inode: number, path } = state.tree.findExisting(from, by, { isLink: true })
+  const source = state.tree.findExisting(from, by, { isLink: true })
+  const { inode: number, path } = source
   const inode = state.tree.inode(number)
   if (inode.type === 'directory') throw posixError('EPERM', path, 'cannot create a hard link to a directory')
   const resolved = state.tree.find(to, by, { isLink: true })
   const name = state.tree.requireFree(resolved, by)
+  state.access.requireMovable(source, resolved.directory, by)
   addLink(state, { directory: resolved.directory, name }, number, atMs)
   return entryReply(state, number)
 }
@@ -58,6 +93,7 @@ export function renameEntry(
     throw posixError('EINVAL', target.path, 'a directory cannot be moved into itself')
   state.tree.requireRemovable(source, by)
   state.tree.require('write', target.directory, by, target.path)
+  state.access.requireMovable(source, target.directory, by)
   if (target.inode !== undefined) {
     const replaced = { ...target, inode: target.inode }
     requireRemovable(state, replaced, by, isDirectory)

@@ -1,6 +1,6 @@
 import { RoostError } from '../../../../overlay/index.ts'
 import type { EntryName } from '../entry-names.ts'
-import { canonicalPath, isAtOrBelow, Lineage, maySee, wouldExpose } from '../history/index.ts'
+import { canonicalPath, isAtOrBelow, maySee } from '../history/index.ts'
 import type { CatalogReply } from '../messages.ts'
 import { namesOf, utf8Bytes } from '../path.ts'
 import { posixError } from '../posix.ts'
@@ -12,18 +12,6 @@ import { addLink, createInode, renameEntry } from './tree-commands.ts'
 
 /** How much of a name is kept when its entry is moved aside. The suffix then still fits. */
 const STEM_BYTES_MAX = 220
-
-/** Applies today's permissions. Only the leader does, because logs of 0.3 were applied with the recorded ones. */
-export function admitUndelete(state: CatalogState, { by, ids, place, to }: CommandOf<'undelete'>): void {
-  const [lineage, member] = [new Lineage(state), state.peers.find(by) ?? -1]
-  const batch = ids.flatMap((id) => state.trash.get(id) ?? [])
-  for (const trashed of batch) {
-    const access = lineage.accessOf(trashed, member)
-    if (access !== 'unchanged') throw posixError(access === 'hidden' ? 'ENOENT' : 'EACCES', place.path)
-    if (!to && wouldExpose({ state, lineage, by: member, batch }, trashed))
-      throw posixError('EPERM', place.path, 'a directory there is open to more members than the deleted one was')
-  }
-}
 
 /** Deletes entries of the trash for their owner or the volume's. */
 export function purgeTrash(
@@ -76,31 +64,27 @@ class Restoration {
     this.#top = namesOf(to ? canonicalPath(state.tree, to.path, by, { isLink: true }) : place.path)
   }
 
-  restore(id: number): { aside?: string } {
-    const { tree, trash, retention, atMs } = this.#state
+  restore(id: number): { aside?: string; isNarrowed?: boolean } {
+    const { tree, trash, access, retention, atMs } = this.#state
     const [{ place, to, movesAside }, by] = [this.#command, this.#by]
     const trashed = trash.get(id)
     if (!trashed || !isAtOrBelow(trashed.path, place.path) || lookUp(tree, trashed, by, this.#depth) === 'hidden')
       throw posixError('ENOENT', place.path)
     const { path, inode } = trashed
+    const undeletion = access.undelete(trashed, by, to !== undefined)
     if (to && !tree.grants('read', inode, by)) throw posixError('EACCES', path)
     if (this.#otherLinkOf(trashed) === undefined) retention.quota.require(inode.sizeBytes, { by, atMs, path })
     const parents = [...this.#top, ...namesOf(path).slice(this.#depth)]
     const name = parents.pop() ?? '.'
-    const lineage = this.#state.lineage()
-    const narrowed = lineage.narrowed(trashed)
-    const guards = lineage.guardsOf(trashed)
-    const directory = this.#makeParents(parents, trashed.guards !== undefined || guards.length > 0)
-    // The file has since been moved into a closed directory, which does not protect its old path.
-    const isExposed = !to && inode.type !== 'link' && guards.some((guard) => !tree.isWithin(directory, guard))
-    const mode = isExposed ? narrowed.mode & 0o7700 : narrowed.mode
+    const directory = this.#makeParents(parents, undeletion.isGuarded)
+    const mode = undeletion.modeAt(directory, trash.get(id) ?? trashed)
     const current = tree.find({ at: directory, path: name }, by, { isLink: true }).inode
     if (current !== undefined && inode.type === 'directory' && tree.inode(current).type === 'directory') return {}
     if (current !== undefined && !movesAside) throw posixError('EEXIST', path)
     tree.require('write', directory, by, path)
     const outcome = current === undefined ? {} : { aside: this.#moveAside({ directory, name }) }
-    this.#attach(id, { ...trashed, inode: { ...narrowed, mode } }, { directory, name })
-    return outcome
+    const number = this.#attach(id, { ...trashed, inode: { ...inode, mode } }, { directory, name })
+    return mode !== inode.mode && tree.inode(number).mode === mode ? { ...outcome, isNarrowed: true } : outcome
   }
 
   /** Returns the directory with these names. Missing ones come from the trash if possible. Follows no links. */

@@ -1,5 +1,3 @@
 export { ChangeLog } from './change-log.ts'
 export { canonicalPath, isAtOrBelow, locate, maySee } from './locations.ts'
-export { Trash } from './trash.ts'
-export { JOURNAL, Lineage } from './lineage.ts'
-export { wouldExpose } from './exposure.ts'
+export { JOURNAL, Trash } from './trash.ts'

@@ -10,6 +10,9 @@ import { locate } from './locations.ts'
 /** Bounds the memory that the trash takes on each replica. Beyond it, the oldest entry is evicted. */
 export const TRASH_COUNT_MAX = 100_000
 
+/** The files in which SQLite keeps the pages of a transaction. The group is the path of the database. */
+export const JOURNAL = /^(.*[^/])-(?:journal|wal|shm)$/s
+
 interface TrashState {
   readonly rows: Rows
   readonly tree: Tree
@@ -17,6 +20,7 @@ interface TrashState {
   readonly volume: Volume | undefined
   /** The group time. */
   readonly atMs: number
+  readonly by: number | undefined
   nextSerial(index: number): number
 }
 
@@ -76,7 +80,7 @@ export class Trash {
    * the caller must then not retire. The trash copies a map that a snapshot or another name may still use.
    */
   keep(number: number, reason: Trashed['reason'], atMs: number, name?: EntryName, cause?: TrashCause): boolean {
-    const { rows, tree, maps, volume } = this.#state
+    const { rows, tree, maps, volume, by } = this.#state
     const entry = volume?.trashMs ? (name ?? tree.namesOf(number)[0]) : undefined
     if (!entry) return false
     const { location, isCut } = locate(tree, entry)
@@ -89,7 +93,8 @@ export class Trash {
     if (isShared) maps.copyWithArchive(map, id)
     const groupMs = Math.floor(this.#state.atMs)
     const kept = isShared ? { ...inode, map: id } : inode
-    this.put(id, { number, inode: kept, reason, atMs, groupMs, ...location, directory: entry.directory, ...cause })
+    const origin = { ...location, directory: entry.directory, ...(by !== undefined && { by }) }
+    this.put(id, { number, inode: kept, reason, atMs, groupMs, ...origin, ...cause })
     this.#index(number, id)
     rows.history.trashByPath.set(pathKey(location.path, id), id)
     this.#addBytes(inode.sizeBytes)
@@ -106,6 +111,16 @@ export class Trash {
   *within(path: string, from: string): Generator<Listed, void> {
     yield* this.at(path, from)
     yield* this.#withPrefix(below(path, ''), from)
+  }
+
+  /** Returns the path of the SQLite database, live or deleted, after which an entry is named. */
+  databaseOf({ path, inode }: Trashed): string | undefined {
+    const database = inode.type === 'file' ? JOURNAL.exec(path)?.[1] : undefined
+    if (database === undefined) return undefined
+    const { tree } = this.#state
+    const live = tree.at(database)
+    const found = live === undefined ? this.at(database).next().value?.trashed.inode : tree.inode(live)
+    return found?.type === 'file' ? database : undefined
   }
 
   /** Points the earlier versions and former contents of a restored entry at its new inode. */

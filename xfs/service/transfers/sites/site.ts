@@ -1,4 +1,5 @@
 import { RoostError } from '../../../../overlay/index.ts'
+import type { DirectoryModel } from '../../../protocol/index.ts'
 import type { FileMetadata } from '../../trees/index.ts'
 
 /** The metadata that a copy needs. The type `special` covers sockets, pipes and devices. */
@@ -53,7 +54,7 @@ export interface Site {
   open(path: string, signal: AbortSignal): Promise<OpenedFile>
   /** Creates or replaces a file atomically. */
   write(path: string, bytes: AsyncIterable<Uint8Array>, options: WriteOptions): Promise<void>
-  makeDirectory(path: string, mode: number): Promise<void>
+  makeDirectory(path: string, mode: number, like?: DirectoryModel): Promise<void>
   readLink(path: string): Promise<string>
   makeLink(path: string, target: string): Promise<void>
   /** Renames an entry, replacing anything at `to` except a directory. */

@@ -1,6 +1,5 @@
 import { asRoostError, RoostError } from '../../../../overlay/index.ts'
-import { copiedMode, groupRightsOf } from '../../../copy/index.ts'
-import type { Member, VolumeSession } from '../../../protocol/index.ts'
+import { groupRights, type DirectoryModel, type Member, type VolumeSession } from '../../../protocol/index.ts'
 import type { Files } from '../../files.ts'
 import { readMetadata, writeMetadata, type FileMetadata } from '../../trees/index.ts'
 import type { OpenedFile, Site, SiteEntry, SiteMetadata, WriteOptions } from './site.ts'
@@ -62,8 +61,8 @@ export class VolumeSite implements Site {
     if (entry.hasSingleCopy) onSingleCopy?.()
   }
 
-  async makeDirectory(path: string, mode: number): Promise<void> {
-    await this.#files.change(this.volume, { type: 'make-directory', path, mode }, this.#member)
+  async makeDirectory(path: string, mode: number, like?: DirectoryModel): Promise<void> {
+    await this.#files.change(this.volume, { type: 'make-directory', path, mode, ...(like && { like }) }, this.#member)
   }
 
   async readLink(path: string): Promise<string> {
@@ -89,23 +88,26 @@ export class VolumeSite implements Site {
     await this.#files.change(this.volume, { type: 'link', from, to }, this.#member)
   }
 
-  async setMetadata(path: string, { type, mode, modifiedMs, extended }: SiteMetadata): Promise<void> {
-    const named = { path, isLink: type === 'link' }
-    const wanted = extended || mode === undefined ? mode : copiedMode(mode, await this.lookup(path, named))
-    await writeMetadata(this.#session, named, { mode: wanted, modifiedMs, extended })
+  async setMetadata(path: string, { type, ...metadata }: SiteMetadata): Promise<void> {
+    await writeMetadata(this.#session, { path, isLink: type === 'link' }, metadata)
   }
 
   /**
    * Reads an entry's owner, group, attributes and ACLs from another volume, and creates its group here if necessary.
-   * Throws `EPERM` if the group has other members here, who would gain rights.
+   * Throws `EPERM` if the group has other members here, who would gain rights. A file that is copied alone gets the
+   * group of its new directory instead.
    */
-  async adoptMetadata(from: VolumeSite, path: string, isLink: boolean): Promise<FileMetadata['extended']> {
+  async adoptMetadata(
+    from: VolumeSite,
+    path: string,
+    { isLink, isAlone }: { readonly isLink: boolean; readonly isAlone: boolean },
+  ): Promise<FileMetadata['extended']> {
     const { mode = 0, extended } = await readMetadata(from.#session, { path, isLink })
     const name = extended?.group
-    if (name === undefined) return extended
+    if (name === undefined || isLink || isAlone) return extended
     if (!this.#groups.has(name)) this.#groups.set(name, this.#copyGroup(from, name))
     const { hasMore, hasFewer } = await this.#groups.get(name)!
-    const [ofGroup, ofOthers] = [groupRightsOf({ mode, members: extended?.members }), mode & 7]
+    const [ofGroup, ofOthers] = [groupRights({ mode, members: extended?.members ?? {} }) & (mode >> 3), mode & 7]
     if ((hasMore && ofGroup & ~ofOthers) || (hasFewer && ofOthers & ~ofGroup))
       throw new RoostError(
         'EPERM',
@@ -152,7 +154,7 @@ export class VolumeSite implements Site {
       .catch((cause: unknown) => {
         if (asRoostError(cause).code !== 'EPERM') throw cause
         throw new RoostError('EPERM', `volume ${this.volume} has no group ${name}, and only its owner can create one`, {
-          hint: 'ask the owner to run `roost fs group`, or copy without groups and ACLs with `roost fs cp -r`',
+          hint: 'ask the owner to run `roost fs group`, or copy without groups with `roost fs cp -r`',
         })
       })
   }

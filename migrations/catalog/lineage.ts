@@ -1,10 +1,14 @@
-import { mayUse, type Permissions } from '../access.ts'
-import type { Inode, Trashed } from '../rows.ts'
-import { ROOT, type Tree } from '../tree.ts'
-import type { Trash } from './trash.ts'
+import {
+  JOURNAL,
+  mayUse,
+  ROOT,
+  type Inode,
+  type Permissions,
+  type Trash,
+  type Trashed,
+  type Tree,
+} from '../../xfs/protocol/catalog/index.ts'
 
-/** The files in which SQLite keeps the pages of a transaction. The group is the path of the database. */
-export const JOURNAL = /^(.*[^/])-(?:journal|wal|shm)$/s
 /** An editor's backup or swap file. Together, the groups are the path of the edited file. */
 const EDITOR_COPY = /^(.*\/)(?:([^/]+)~|\.([^/]+)\.sw[a-p])$/s
 /** A member who owns nothing and is in no ACL or group. */
@@ -14,9 +18,9 @@ const STRANGER = { by: -1, isInGroup: false } as const
 type Latest = number | Trashed
 
 /**
- * Follows an entry of the trash to the present, so that taking access to a file away also closes its earlier versions.
+ * Follows an entry of the trash to the present, as formats 6 and 7 did to limit the permissions that it came back with.
  * Files and directories are followed by inode, through renames, replacements and their own deletion. Entries from before
- * format 6 are followed by path. If the trail ends, only the entry's owner and the volume's owner keep access.
+ * format 6 are followed by path.
  *
  * An instance caches what it finds, so it must not outlive a change to the catalog.
  */
@@ -28,22 +32,6 @@ export class Lineage {
   constructor({ tree, trash }: { readonly tree: Tree; readonly trash: Trash }) {
     this.#tree = tree
     this.#trash = trash
-  }
-
-  /** Returns `hidden` if a member can no longer reach an entry's file, and `closed` if they can no longer read it. */
-  accessOf(trashed: Trashed, by: number): 'hidden' | 'closed' | 'unchanged' {
-    const tree = this.#tree
-    if (tree.ownsVolume(by)) return 'unchanged'
-    const isOwn = tree.actsAs(trashed.inode.owner, by)
-    const latest = this.#latestOf(trashed)
-    const mayEnter = (directory: Latest | undefined): boolean =>
-      directory ? tree.grants('enter', this.#inodeOf(directory), by) : isOwn
-    if (!this.#directoriesOver(trashed).every(mayEnter)) return 'hidden'
-    if (trashed.inode.type !== 'file' || !tree.grants('read', trashed.inode, by)) return 'unchanged'
-    if (latest === undefined) return isOwn ? 'unchanged' : 'closed'
-    // Another member's file must not close the one that it has replaced to its owner.
-    const later = !isOwn ? this.#laterFiles(trashed) : latest === trashed.number ? [tree.inode(latest)] : []
-    return later.every((inode) => tree.grants('read', inode, by)) ? 'unchanged' : 'closed'
   }
 
   /** Returns an entry's inode without the rights that have since been taken away from other members. */
@@ -58,25 +46,6 @@ export class Lineage {
     return this.#directoriesOver(trashed)
       .filter((directory) => typeof directory === 'number')
       .filter((directory) => !mayUse(this.#tree.inode(directory), STRANGER, 'enter'))
-  }
-
-  /** Returns the last permissions of the directories that were above an entry or its file, and have been deleted. */
-  deletedDirectoriesOver(trashed: Trashed): Permissions[] {
-    const directories = this.#directoriesOver(trashed)
-    const deleted = directories.filter((directory) => typeof directory === 'object')
-    // Followed by path, a new directory would pass for the one that it has replaced.
-    if (trashed.directory === undefined)
-      for (let end = trashed.path.indexOf('/', 1); end > 0; end = trashed.path.indexOf('/', end + 1))
-        for (const { trashed: one } of this.#trash.at(trashed.path.slice(0, end)))
-          if (one.inode.type === 'directory' && one.groupMs >= trashed.groupMs) deleted.push(one)
-    return [...deleted.map(({ inode }) => inode), ...(directories.includes(undefined) ? (trashed.guards ?? []) : [])]
-  }
-
-  /** Returns the path of the SQLite database, live or deleted, after which an entry is named. */
-  databaseOf({ path, inode }: Trashed): string | undefined {
-    const database = inode.type === 'file' ? JOURNAL.exec(path)?.[1] : undefined
-    const found = database === undefined ? undefined : this.#atPath(database)
-    return found !== undefined && this.#inodeOf(found).type === 'file' ? database : undefined
   }
 
   /** Returns the file itself as it is now, the one that has its name, and the one whose temporary copy it was. */

@@ -1,0 +1,142 @@
+import { RoostError } from '../../../overlay/index.ts'
+import { closedLike, type Permissions } from './access.ts'
+import { directoriesUpFrom, narrowedMode, placed, placesOfInode, reaches, type Placed } from './audience.ts'
+import type { Trash } from './history/index.ts'
+import { posixError } from './posix.ts'
+import type { Trashed } from './rows.ts'
+import type { ExistingPath, Tree } from './tree.ts'
+
+/** How an entry of the trash comes back. */
+export interface Undeletion {
+  /** Whether directories that have to be made for it are private. */
+  readonly isGuarded: boolean
+  /** Returns the mode for it in a directory. `current` is the entry after its own directories have been restored. */
+  modeAt(directory: number, current: Trashed): number
+}
+
+/**
+ * Keeps the invariant that data becomes readable by more members only when someone who may do so changes permissions,
+ * or puts it in another place. Overwriting, restoring and undeleting never have that effect.
+ */
+export class AccessRules {
+  readonly #state: { readonly tree: Tree; readonly trash: Trash }
+
+  constructor(state: { readonly tree: Tree; readonly trash: Trash }) {
+    this.#state = state
+  }
+
+  /** Throws unless an inode can be given a group or an ACL. */
+  requireShareable({ inode, path }: Pick<ExistingPath, 'inode' | 'path'>): void {
+    if (this.#state.tree.inode(inode).type !== 'directory')
+      throw new RoostError('ENOTDIR', `${path}: a file has the group and ACL of its directory`, {
+        hint: 'change those of the directory, move the file to a directory of its own, or close it with `roost fs chmod 600`',
+      })
+  }
+
+  /** Throws if a member could get to read a file by giving it a name in another directory. */
+  requireMovable({ inode, directory, path }: ExistingPath, to: number, by: number): void {
+    const { tree } = this.#state
+    const { type, mode } = tree.inode(inode)
+    if (type === 'file' && to !== directory && (mode & 0o044) !== 0 && !tree.owns(inode, by))
+      tree.require('read', inode, by, path)
+  }
+
+  /** Closes a member's file to those to whom the source of its new contents is closed. */
+  overwrite(number: number, sourceMode: number, by: number): void {
+    const { tree } = this.#state
+    if (tree.owns(number, by)) this.#setMode(number, closedLike(tree.inode(number).mode, sourceMode))
+  }
+
+  /** Closes a new copy to those who cannot use its source, if that is in a snapshot. */
+  restore(copy: Pick<ExistingPath, 'directory' | 'inode'>, source: ExistingPath, past: Tree): void {
+    const { tree } = this.#state
+    if (past === tree) return
+    // The directories that are still above it count with the permissions that they have now.
+    const kept = directoriesUpFrom(tree, copy.directory)
+    const left = directoriesUpFrom(past, source.directory).filter((number) => !kept.includes(number))
+    const then = { directories: left.map((number) => past.inode(number)), entry: past.inode(source.inode) }
+    const namesake = source.name === undefined ? undefined : tree.entry(source.directory, source.name)
+    const now = [
+      ...this.#placesOf([source.inode, namesake].filter((number) => number !== copy.inode)),
+      ...left.flatMap((number) => placesOfInode(tree, number)).map((one) => ({ ...then, directories: allOf(one) })),
+    ]
+    this.#setMode(copy.inode, narrowedMode(tree, placed(tree, copy.directory, copy.inode), [then, ...now]))
+  }
+
+  /** Reports whether an entry of the trash is a member's to see: they own it or the volume, or have removed it. */
+  isInOwnTrash({ inode, by: remover }: Trashed, by: number): boolean {
+    return remover === by || this.#state.tree.actsAs(inode.owner, by)
+  }
+
+  /** Plans the return of an entry of the trash, or with `isCopy` a copy of it. Throws if the member may not do that. */
+  undelete(trashed: Trashed, by: number, isCopy: boolean): Undeletion {
+    const { tree } = this.#state
+    const { path, inode, guards = [] } = trashed
+    if (!this.isInOwnTrash(trashed, by)) throw posixError('ENOENT', path)
+    const versions = inode.type === 'file' ? this.#laterVersionsOf(trashed) : []
+    const mayCopy = tree.actsAs(inode.owner, by) || versions.every((one) => reaches(tree, one, by, 'read'))
+    if (isCopy && !mayCopy) throw posixError('EACCES', path)
+    return {
+      isGuarded: guards.length > 0,
+      modeAt: (directory, current) => {
+        if (inode.type === 'link') return inode.mode
+        // Back in its own directory, it is as open as that is now.
+        const left = directory === current.directory ? [] : [...guardsOf(trashed), ...this.#directoriesOver(current)]
+        const { directories } = placed(tree, directory, directory)
+        const limits = [{ directories: left, entry: inode }, ...versions]
+        const entry = tree.shared(inode, [directory])
+        return narrowedMode(tree, { directories, entry }, limits, inode.type === 'directory')
+      },
+    }
+  }
+
+  /**
+   * Returns what has become of a deleted file, and what has had its path since, which shows the rights that others have
+   * lost. An editor's backup counts as a version of the edited file, and a journal as one of its database.
+   */
+  #laterVersionsOf(trashed: Trashed): Placed[] {
+    const { tree, trash } = this.#state
+    const { number, successor, path } = trashed
+    const paths = [...new Set([path, trash.databaseOf(trashed) ?? path.replace(/~$/, '')])]
+    const deleted = [trash.newestOf(successor ?? number), ...paths.map((one) => trash.at(one).next().value?.trashed)]
+    return [
+      ...this.#placesOf([number, successor, ...paths.map((one) => tree.at(one))]),
+      ...deleted.flatMap((one) =>
+        one?.inode.type === 'file' && one !== trashed
+          ? { directories: one.path === path ? [] : guardsOf(one), entry: one.inode }
+          : [],
+      ),
+    ]
+  }
+
+  /** Returns the present or last permissions of the directory that an entry was in, and of those above that. */
+  #directoriesOver({ directory }: Trashed): Permissions[] {
+    const { tree, trash } = this.#state
+    if (directory === undefined) return []
+    if (tree.has(directory)) return [...placed(tree, directory, directory).directories]
+    const deleted = trash.newestOf(directory)
+    return deleted ? [deleted.inode, ...guardsOf(deleted)] : []
+  }
+
+  /** Describes those of these inodes that are live files. */
+  #placesOf(numbers: readonly (number | undefined)[]): Placed[] {
+    const { tree } = this.#state
+    return numbers.flatMap((number) =>
+      number !== undefined && tree.has(number) && tree.inode(number).type === 'file' ? placesOfInode(tree, number) : [],
+    )
+  }
+
+  #setMode(number: number, mode: number): void {
+    const inode = this.#state.tree.inode(number)
+    if (mode !== inode.mode) this.#state.tree.setInode(number, { ...inode, mode })
+  }
+}
+
+function allOf({ directories, entry }: Placed): Permissions[] {
+  return [...directories, entry]
+}
+
+/** Returns the permissions that the directories above an entry had, except for the root, which never changes places. */
+function guardsOf({ guards = [] }: Trashed): Permissions[] {
+  return guards.filter(({ depth }) => depth > 0)
+}
