@@ -13,6 +13,8 @@ export interface Content {
   readonly writeLast?: string
   /** Scripts that change nothing. Today's build must print what the old release did, and may add JSON fields. */
   readonly reads?: readonly string[]
+  /** Edits a recorded output to what a migration must have made of it. Without a result, `proceed` covers that read. */
+  readonly migrate?: (read: string, before: any) => unknown
   /** A script for today's build, which runs after all reads, and its output. */
   readonly proceed?: readonly [script: string, output: string]
   /** Whether it may be gone after 60 days. */
@@ -67,11 +69,24 @@ const FIRST: readonly Content[] = [
       ...json('fs acl plain:/tree/named', 'fs acl plain:/tree/dir', 'fs group plain staff'),
       'on n2; roost fs cat plain:/tree/{named,grouped}; refusal fs cat plain:/tree/private',
     ],
+    // Files lose their own group and ACL, and the group bits that their directory's would now get.
+    migrate(read, before) {
+      if (read.startsWith('on n2')) return undefined
+      if (read.endsWith('acl plain:/tree/named'))
+        return { files: [{ ...before.files[0], entries: ['user::rw-', 'group::r--', 'other::---'] }] }
+      if (read.endsWith('ls -l plain:/tree'))
+        return { entries: before.entries.map(({ group: _group, ...one }: any) => one) }
+      if (read !== 'inventory plain:/tree') return before
+      return before.map((line: string) => line.replace('1.sh -rwxr-x---', '1.sh -rwx------'))
+    },
     proceed: [
       `on n3; eventually 'roost fs cat plain:/tree/late | cmp - $TOP/n1/late'; refusal fs cat plain:/tree/named
-      on n1; repeat more 200000 >more; roost fs put --append more plain:/tree/late >/dev/null
+      on n2; for name in named grouped private; do refusal fs cat plain:/tree/$name; done
+      on n1; { roost doctor || true; } | grep -o 'rights to [0-9]* files'
+      roost fs access plain:/tree/grouped | tail -1
+      repeat more 200000 >more; roost fs put --append more plain:/tree/late >/dev/null
       roost fs cat plain:/tree/late | cmp - <(cat late more)`,
-      'EACCES\n',
+      `${'EACCES\n'.repeat(4)}rights to 3 files\nbefore the upgrade to 0.5 it had -rw-r-----, group staff\n`,
     ],
   },
   {

@@ -71,7 +71,10 @@ describe.skipIf(!canSandbox()).each(CASES)('$title', ({ name, isLate }) => {
 
   for (const content of contents.filter(({ reads }) => reads))
     test.concurrent(`keeps ${content.name}`, async (context) => {
-      for (const [read, before] of Object.entries(recording.contents[content.name]!))
+      const expected = Object.entries(recording.contents[content.name]!)
+        .map(([read, before]) => [read, content.migrate ? content.migrate(read, before) : before] as const)
+        .filter(([, before]) => before !== undefined)
+      for (const [read, before] of expected)
         await context.expect
           .poll(async () => stored(parseOutput(await sandbox.shell(read)), isLate), {
             message: read,

@@ -107,7 +107,6 @@ export function mountProtocols(peer: PeerId) {
       { type: 'block', map: 8, key, block: 1 },
       { type: 'chunk', hash, stores: [peer] },
       { type: 'release', hashes: [hash] },
-      { type: 'set-access', ...sender, place: file, access: { group: 'lab', members: { [peer]: 6 } } },
     ]),
   ]
 }

@@ -89,6 +89,20 @@ def test_moves_within_and_between_volumes(grid, fs, root):
     assert "home" in fs.ls("roost://", detail=False)
 
 
+def test_copies_keep_private_files_and_directories_private(grid, fs, root, tmp_path):
+    volume = f"v{uuid.uuid4().hex[:8]}"
+    grid.api.post("/xfs/volumes", name=volume)
+    (tmp_path / "closed").mkdir(mode=0o700)
+    (tmp_path / "closed/key").touch(mode=0o600)
+    (tmp_path / "closed/key").write_text("secret")
+    fs.put(str(tmp_path / "closed"), f"{root}/put", recursive=True)
+    fs.cp(f"{root}/put", f"{root}/copy", recursive=True)
+    fs.mv(f"{root}/copy", f"{volume}/moved", recursive=True)
+    for top in (f"{root}/put", f"{volume}/moved"):
+        assert [fs.info(path)["mode"] for path in (top, f"{top}/key")] == [0o700, 0o600]
+    assert not fs.exists(f"{root}/copy")
+
+
 def test_a_move_removes_only_what_it_has_moved(fs, root):
     def names():
         return [name.removeprefix(f"{root}/") for name in fs.find(root)]

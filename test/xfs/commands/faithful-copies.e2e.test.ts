@@ -10,6 +10,7 @@ import { describeTree, shell, VARIED_TREE } from '../local-trees.ts'
 
 const MIB = 1_048_576
 const ANN = '12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe'
+const BOB = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'
 
 let machine: Machine
 const local = (path: string): string => join(machine.home, path)
@@ -97,11 +98,15 @@ test('snap restore, cp -a, mv and an archive keep owners, groups, attributes and
   sh('mkdir -p p/d; echo x >p/d/f; ln p/d/f p/d/hard; echo y >p/other')
   await fs('put -r p v:/')
   await fs(`group v lab ${ANN}`)
+  for (const change of [
+    { type: 'set', group: 'lab' },
+    { type: 'set-access', changes: [{ of: 'member', member: ANN, rights: 0, isDefault: true }] },
+  ])
+    await machine.ask('/xfs/volumes/v/changes', { ...change, path: '/p/d' })
   for (const path of ['/p/d', '/p/d/f'])
     for (const change of [
       { type: 'set-attributes', given: { run: '7' } },
-      { type: 'set', group: 'lab', owner: ANN },
-      { type: 'set-access', changes: [{ of: 'member', member: ANN, rights: 0, isDefault: path === '/p/d' }] },
+      { type: 'set', owner: ANN },
     ])
       await machine.ask('/xfs/volumes/v/changes', { ...change, path })
   const describe = (volume: string, top: string): Promise<unknown> =>
@@ -128,7 +133,7 @@ test('snap restore, cp -a, mv and an archive keep owners, groups, attributes and
   await fs('snap restore v s /p/d')
   expect(await describe('v', '/p/d')).toEqual(original)
   await expect(entryOf('v', '/p/other')).rejects.toMatchObject({ code: 'ENOENT' })
-  await fs('acl --remove-all v:/p/d/f')
+  await fs('attr v:/p/d/f run=8')
   expect(await fs('snap restore --delete v s')).toMatchObject({ createdCount: 1, deletedCount: 3, bytes: 0 })
   expect(await describe('v', '/p/d')).toEqual(original)
 })
@@ -224,10 +229,9 @@ test.each([
   const change = (name: string, fields: object): Promise<unknown> =>
     machine.ask('/xfs/volumes/v/changes', { path: `/${top}/d/${name}`, ...fields })
   for (const [name, mode] of Object.entries({ '': 0o750, sub: 0o700, private: 0o600, shared: 0o640, run: 0o640 }))
-    await change(name, { type: 'set', mode, ...(name === 'shared' && { group: 'pi' }) })
-  await change('linked', { type: 'set', mode: 0o600, group: 'pi' })
-  await change('linked', { type: 'set-access', changes: [{ of: 'member', member: ANN, rights: 6, isDefault: false }] })
-  await machine.ask('/xfs/volumes/v/changes', { type: 'link', from: `/${top}/d/linked`, to: `/${top}/other-name` })
+    await change(name, { type: 'set', mode, ...(name === '' && { group: 'pi' }) })
+  await change('linked', { type: 'set', mode: 0o600 })
+  await machine.ask('/xfs/volumes/v/changes', { type: 'link', from: `/${top}/d/linked`, to: `/${top}/d/other-name` })
   const describe = (): Promise<any[]> =>
     Promise.all(
       ['', 'sub', 'private', 'shared', 'linked', 'run'].map(async (name) => {
@@ -240,8 +244,6 @@ test.each([
   for (const volume of ['v', 'w']) await fs(`sync -a open ${volume}:/`)
   await fs('export --force v:/open exported.tar')
   await fs(command.replace('TO', top))
-  // An export has exact permissions, so the ACL's member also loses the right that it does not give.
-  if (top === 'import-export') before[4].mode = 0o640
   expect(await describe()).toEqual(before.with(-1, { ...before.at(-1), mode: 0o750 }))
   expect(await entryOf('v', `/${top}/d/linked`)).toMatchObject({ sizeBytes: 6, linksCount: 1 })
 })
@@ -263,55 +265,62 @@ test.each([
   ['shut', 'snap make shut s', 'snap restore shut s'],
   ['packed', 'export packed packed.tar', 'import packed.tar packed'],
 ])('a restore opens existing entries to more members only with -a: %s', async (volume, save, restore) => {
-  sh(
-    `mkdir -p ${volume}/d; cd ${volume}; echo old | tee mode group acl tight first; ln first second; chmod -R u=rwX,go=rX .`,
-  )
+  sh(`mkdir -p ${volume}/{d,group,acl}; cd ${volume}; echo old | tee mode tight first {group,acl}/f; ln first second`)
+  sh(`chmod -R u=rwX,go=rX ${volume}; chmod 640 ${volume}/{tight,group/f}`)
   const run = async (...commands: string[]): Promise<void> => {
     for (const command of commands) await fs(command.replaceAll('shut', volume))
   }
-  await run('mk shut', 'sync shut/ shut:/', `group shut lab ${ANN}`, `group shut pi ${ANN}`, 'chgrp lab shut:/group')
-  await run('chmod 640 shut:/group shut:/tight', save, 'rm shut:/first', 'chgrp pi shut:/group')
-  await run('chmod go= shut:/mode shut:/d shut:/second', `acl shut:/acl user:${ANN}:- mask::r`, 'chmod 666 shut:/tight')
-  const names = ['mode', 'd', 'second', 'group', 'acl', 'tight']
+  await run('mk shut --shared', 'sync shut/ shut:/', `group shut lab ${ANN}`, `group shut pi ${BOB}`)
+  await run('chgrp lab shut:/group', save, 'rm shut:/first shut:/group/f', 'chgrp pi shut:/group')
+  await run('chmod go= shut:/mode shut:/d shut:/second', `acl shut:/acl user:${ANN}:-`, 'chmod 666 shut:/tight')
+  const names = ['mode', 'd', 'second', 'group/f', 'tight']
   const modes = (): Promise<number[]> =>
     Promise.all(names.map(async (name) => (await entryOf(volume, `/${name}`)).mode))
   expect((await machine.run('fs', ...restore.split(' '))).stderr).toMatch(/stricter permissions.*-a\n$/)
-  expect(await modes()).toEqual([0o600, 0o700, 0o600, 0o600, 0o644, 0o640])
+  expect(await modes()).toEqual([0o600, 0o700, 0o600, 0o600, 0o640])
   expect(await entryOf(volume, '/acl')).toMatchObject({ members: { [ANN]: 0 } })
   await fs(`${restore} -a`)
-  expect(await modes()).toEqual([0o644, 0o755, 0o644, 0o640, 0o644, 0o640])
-})
-
-test.each(['sync', 'sync -a'])('%s does not hand the rights of one group to another', async (command) => {
-  const top = `v:/groups-${command.replace(' ', '')}`
-  for (const line of [`group v lab ${ANN}`, `group v pi ${ANN}`, `mkdir ${top}`, `chgrp lab ${top}`]) await fs(line)
-  for (const line of [`mkdir -p ${top}/d/sub`, `touch ${top}/d/f ${top}/d/same`, `chmod -R o= ${top}/d`]) await fs(line)
-  await fs(`chgrp pi ${top}/d/f ${top}/d/sub`)
-  for (let round = 0; round < 2; round++) {
-    const { stderr } = await machine.run('fs', ...command.split(' '), `${top}/d/`, `${top}/copy`)
-    expect(stderr).toContain('group or ACL on 2 entries')
-    for (const [name, mode] of Object.entries({ f: 0o600, sub: 0o700, same: 0o640 }))
-      expect(await entryOf('v', `${top.slice(2)}/copy/${name}`)).toMatchObject({ mode, group: 'lab' })
-  }
+  expect(await modes()).toEqual([0o644, 0o755, 0o644, 0o640, 0o640])
+  expect(await entryOf(volume, '/group/f')).toMatchObject({ group: 'lab' })
 })
 
 test.each([
   ['cp -r', 'v'],
   ['cp -r', 'x'],
   ['sync', 'v'],
-])('%s into %s does not open a copy to those whom its source shuts out', async (command, volume) => {
+  ['sync', 'x'],
+])('%s into %s does not open a directory to those whom its source shuts out', async (command, volume) => {
   const name = `denied-${command.slice(0, 2)}-${volume}`
   const [from, to] = [`v:/${name}`, `${volume}:/${name}-copy`]
-  for (const line of [`group v pi ${ANN}`, `group ${volume} lab ${ANN}`, `mkdir -p ${from}/d/sub ${to}/d`])
+  for (const line of [`group v pi ${BOB}`, `group ${volume} lab ${ANN}`]) await fs(line)
+  await fs(`mkdir -p ${from}/acl ${from}/group ${from}/plain ${to}`)
+  await fs(`touch ${from}/acl/f ${from}/group/f ${from}/plain/f`)
+  await fs(`acl ${from}/acl user:${ANN}:-`)
+  for (const line of [`chgrp pi ${from}/group`, `chmod 640 ${from}/group/f ${from}/plain/f`, `chgrp lab ${to}`])
     await fs(line)
-  await fs(`touch ${from}/d/acl ${from}/d/over ${from}/d/open ${from}/d/sub/group ${to}/d/over`)
-  await fs(`acl ${from}/d/acl user:${ANN}:-`)
-  await fs(`acl ${from}/d/over user:${ANN}:-`)
-  for (const line of [`chgrp pi ${from}/d/sub/group`, `chmod 640 ${from}/d/sub/group`, `chgrp -R lab ${to}`])
+  await fs(`${command} ${from} ${to}`)
+  const reads = async (directory: string): Promise<boolean> => {
+    const { readers } = await fs(`access ${to}/${name}/${directory}/f`)
+    return (readers.find(({ member }: any) => member === ANN) ?? readers.at(-1)).mayRead
+  }
+  await fs(`chmod 755 ${volume}:/`)
+  expect(await Promise.all(['acl', 'group', 'plain'].map(reads))).toEqual([false, false, true])
+  await fs(`chmod 700 ${volume}:/`)
+})
+
+test('acl and chgrp refuse a file, and with -R share all but the private ones', async () => {
+  for (const line of ['mk team --shared', 'mkdir team:/d', 'touch team:/d/open team:/d/own', 'chmod 600 team:/d/own'])
     await fs(line)
-  await fs(`${command} ${from}/d ${to}`)
-  for (const [path, mode] of Object.entries({ acl: 0o600, over: 0o600, open: 0o644, 'sub/group': 0o600 }))
-    expect(await entryOf(volume, `/${name}-copy/d/${path}`)).toMatchObject({ mode })
+  await fs(`group team lab ${BOB}`)
+  for (const line of [`acl team:/d/own user:${ANN}:r`, 'chgrp lab team:/d/own'])
+    await expect(fs(line)).rejects.toThrow('a file has the group and ACL of its directory')
+  const { stderr } = await machine.run('fs', 'acl', '-R', 'team:/d', `user:${ANN}:rwX`)
+  expect(stderr).toContain('the mode of 1 file withholds')
+  const accessOf = async (name: string) => (await machine.run('fs', 'access', `team:/d/${name}`)).stdout
+  expect(await accessOf('open')).toMatch(/ yes +yes +is in the ACL\neveryone else +yes +no /)
+  expect(await accessOf('own')).toMatch(/ no +no +is in the ACL/)
+  const { stdout } = await machine.run('fs', 'ls', '-l', 'team:/', 'team:/d')
+  expect(stdout).toMatch(/^team:\/:\n.*\ndrwxrwxr-x\+ .* d\n\nteam:\/d:\n.*\n-rw-rw-r-- .* open\n-rw------- .* own\n$/)
 })
 
 test('mv does not open a directory that it merges into, and keeps the emptied source', async () => {
@@ -327,12 +336,13 @@ test('mv does not open a directory that it merges into, and keeps the emptied so
 
 test.each(['mv', 'cp -a'])('%s does not give a file to a group that has other members', async (command) => {
   const { owner } = await entryOf('v', '/')
-  for (const line of [`group v team ${owner}`, `group w team ${ANN}`, 'touch v:/team', 'chgrp team v:/team'])
+  const top = `team-${command.length}`
+  for (const line of [`group v team ${owner}`, `group w team ${ANN}`, `mkdir v:/${top}`, `chgrp team v:/${top}`])
     await fs(line)
-  await fs('chmod 640 v:/team')
-  await expect(fs(`${command} v:/team w:/team`)).rejects.toThrow('group team has other members')
-  await expect(entryOf('w', '/team')).rejects.toMatchObject({ code: 'ENOENT' })
-  for (const line of ['chmod 644 v:/team', `${command} v:/team w:/team`, 'rm w:/team']) await fs(line)
+  for (const line of [`touch v:/${top}/f`, `chmod 640 v:/${top}/f`]) await fs(line)
+  await expect(fs(`${command} v:/${top} w:/${top}`)).rejects.toThrow('group team has other members')
+  await expect(entryOf('w', `/${top}/f`)).rejects.toMatchObject({ code: 'ENOENT' })
+  for (const line of [`chmod 644 v:/${top}/f`, `${command} v:/${top} w:/`]) await fs(line)
 })
 
 test('import warns if a group has more members than in the archive', async () => {
@@ -350,7 +360,7 @@ test('import gives a new top directory all its permissions, and refills an empti
   expect(await entryOf('left', '/new')).toMatchObject({ mode: 0o770, group: 'lab' })
   await fs(`group left lab -${ANN}`)
   expect((await machine.run('fs', 'import', 'left.tar', 'left:/d')).stderr).toContain('left group lab empty')
-  for (const line of [`group v lab ${ANN}`, 'touch v:/refill', 'chgrp lab v:/refill']) await fs(line)
+  for (const line of [`group v lab ${ANN}`, 'mkdir v:/refill', 'chgrp lab v:/refill']) await fs(line)
   await expect(fs('mv v:/refill left:/')).rejects.toThrow('group lab is empty')
   expect(await fs('group left')).toEqual({ groups: [] })
   await fs('import -a left.tar left:/d')

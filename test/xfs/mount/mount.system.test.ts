@@ -94,69 +94,22 @@ def code(call, *args):
     expect(output.split('\n')).toEqual(['600 644', '644 600', 'True', 'new', 'new', 'None None None'])
   })
 
-  test('keeps the group and ACL of a file that a program replaces or copies with its mode', async () => {
+  test('leaves a file with the same readers when a program replaces it or copies it with its mode', async () => {
     const output = await sh(String.raw`
       member=12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe
-      fs group v all $member >&2; fs group v pi $member >&2; fs mkdir v:/lab; fs chgrp all v:/lab; cd a/lab
-      echo secret | tee acl group denied >&2
-      fs chmod 600 v:/lab/acl; fs acl v:/lab/acl user:$member:rw >&2; fs acl v:/lab/denied user:$member:- >&2
-      fs chgrp pi v:/lab/group; fs chmod 660 v:/lab/group
-      rights() { fs --json stat v:/lab/$1 | python3 -c "import json, sys; e = json.load(sys.stdin); print([e.get(k) for k in ('mode', 'group', 'members')])"; }
-      for name in acl group denied; do
+      fs group v pi $member >&2; fs mkdir v:/lab; fs chgrp pi v:/lab; fs acl v:/lab user:$member:rx >&2; cd a/lab
+      echo secret | tee private shared >&2; chmod 600 private; chmod 660 shared
+      rights() { sync -f .; fs --json stat v:/lab/$1 | python3 -c "import json, sys; e = json.load(sys.stdin); print([e.get(k) for k in ('mode', 'group', 'members')])"; }
+      for name in private shared; do
         before=$(rights $name)
         same() { [ "$(rights $1)" = "$before" ] || echo "$2 made $before of $name into $(rights $1)"; }
         sed -i s/t/tt/ $name; same $name sed
-        sed -i.old s/t/tt/ $name; same $name 'sed with a backup'
-        python3 -c "import os; m = os.stat('$name').st_mode; os.rename('$name', '$name~'); os.fchmod(os.open('$name', os.O_CREAT | os.O_WRONLY, m), m)"
-        same $name 'saving like vim'
-        [ $name = denied ] || { cp -p $name $name.copy; same $name.copy cp; }
+        cp -p $name $name.copy; same $name.copy cp
+        rsync -a $name $name.synced; same $name.synced rsync
+        gzip $name; same $name.gz gzip
       done
-      echo new >own; fs chmod 660 v:/lab/own; fs acl v:/lab/own user:$member:r mask::rw >&2; before=$(rights own)
-      mv own group; same group mv
-      rights acl`)
-    expect(output).toMatch(/^\[432, 'all', \{.*: 6.*\}\]$/)
-  })
-
-  test('keeps the groups and ACLs of directories that cp -a copies', async () => {
-    const output = await sh(String.raw`
-      member=12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe
-      fs group v crew $member >&2; fs group v board $member >&2; fs mkdir v:/trees; cd a/trees
-      mkdir -p top/{acl,denied,group/below,plain} into; echo x >top/group/f; sync -f .
-      fs chgrp -R board v:/trees/top/group; fs chmod 770 v:/trees/top/group{,/f}; fs chgrp crew v:/trees/top
-      fs acl v:/trees/top/acl user:$member:rwx >&2; fs acl v:/trees/top/denied user:$member:- mask::rx >&2
-      fs acl v:/trees/into default:user:$member:rx >&2
-      rights() { fs --json stat v:/trees/$1 | python3 -c "import json, sys; e = json.load(sys.stdin); print([e.get(k) or None for k in ('mode', 'group', 'members')])"; }
-      cd ../../b/trees; cp -a top copy; cp -a top/acl into/; cp -r top/group fresh; sync -f .
-      for name in . acl denied group group/below group/f plain; do
-        [ "$(rights top/$name)" = "$(rights copy/$name)" ] || echo "$name: $(rights top/$name) became $(rights copy/$name)"
-      done
-      fs acl v:/trees/into/acl | grep -c :$member:; rights fresh`)
-    expect(output).toMatch(/^2\n\[\d+, None, None\]$/)
-  })
-
-  test('keeps the groups of what gzip and rsync -a copy', async () => {
-    const output = await sh(String.raw`
-      member=12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe
-      fs group v many $member >&2; fs group v few $member >&2; fs mkdir v:/tools; fs chgrp many v:/tools; cd a/tools
-      mkdir -p d/sub d/open; echo x | tee d/f d/sub/g d/open/f >&2; touch -r d/f d/open/f
-      chmod 640 d/f d/open/f; chmod 750 d d/sub d/open; touch -r d d/sub; touch -d 2020-01-01 d/open; sync -f .
-      fs chgrp few v:/tools/d{,/f,/sub}; cd ../../b/tools
-      cat d/open/f >&2; ls d/sub >&2; rsync -a d/ copy/; gzip d/f; sync -f .
-      for name in d/f.gz copy copy/{f,sub,open,open/f}; do
-        fs --json stat v:/tools/$name | python3 -c "import json, sys; e = json.load(sys.stdin); print('%o' % e['mode'], e['group'])"
-      done`)
-    expect(output.split('\n')).toEqual(['640 few', '750 few', '640 few', '750 few', '750 many', '640 many'])
-  })
-
-  test('tells directories with one mode and time apart by name, although only the wrong one has been opened', async () => {
-    const output = await sh(String.raw`
-      member=12D3KooWGRUfUR2hCv2bGjBv8fbAaBsGXG8ojuyTvyJjjbqSJBHe
-      fs group v wide $member >&2; fs group v narrow $member >&2; fs mkdir v:/twins; fs chgrp wide v:/twins; cd a/twins
-      mkdir -m 750 secret open; touch -r secret open; sync -f .
-      fs chgrp narrow v:/twins/secret; cd ../../b/twins
-      ls open; stat secret >&2; mkdir copy; mkdir -m 750 copy/secret; touch -r secret copy/secret; sync -f .
-      fs --json stat v:/twins/copy/secret`)
-    expect(JSON.parse(output)).toMatchObject({ mode: 0o750, group: 'narrow' })
+      rights shared.gz`)
+    expect(output).toMatch(/^\[432, 'pi', \{.*: 5.*\}\]$/)
   })
 
   test('refuses to copy files onto themselves through the mount', async () => {

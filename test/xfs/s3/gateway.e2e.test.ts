@@ -90,12 +90,13 @@ test('a copy is no more open than its original, also if it is made in parts', as
   for (const [source, copy, mode] of [
     ['a', 'copies/open', '644'],
     ['closed', 'copies/closed', '600'],
-    ['hidden/file', 'copies/hidden', '600'],
-    ['hidden/file', 'hidden/beside', '644'],
+    ['hidden/file', 'moved/here/file', '644'],
+    ['closed', 'copies/open', '600'],
   ] as const) {
     expect(await ask(owner, 'PUT', `/home/${copy}`, from(source))).toContain('CopyObjectResult')
     expect([copy, await modeOf(copy)]).toEqual([copy, mode])
   }
+  expect([await modeOf('moved'), await modeOf('moved/here')]).toEqual(['755', '700'])
   const uploadId = await startUpload('/home/copies/parts')
   await ask(owner, 'PUT', '/home/copies/parts', { ...from('closed'), query: { uploadId, partNumber: '1' } })
   await ask(owner, 'POST', '/home/copies/parts', { query: { uploadId }, body: completionOf('text') })
