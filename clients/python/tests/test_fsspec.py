@@ -91,7 +91,7 @@ def test_moves_within_and_between_volumes(grid, fs, root):
 
 def test_copies_keep_private_files_and_directories_private(grid, fs, root, tmp_path):
     volume = f"v{uuid.uuid4().hex[:8]}"
-    grid.api.post("/xfs/volumes", name=volume)
+    grid.api.post("/volumes", name=volume)
     (tmp_path / "closed").mkdir(mode=0o700)
     (tmp_path / "closed/key").touch(mode=0o600)
     (tmp_path / "closed/key").write_text("secret")
