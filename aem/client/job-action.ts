@@ -34,12 +34,41 @@ export async function sendJobAction(
   init: RequestInit = {},
 ): Promise<Job> {
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined)
-  const statement = await context.sign(signedNameOf(action), { jobId: id, ...Object.fromEntries(given) })
-  return requestJson<Job>(context, `/jobs/${id}/${action}`, {
-    ...init,
-    method: 'POST',
-    body: encodeStatement(statement),
-  })
+  const send = async (): Promise<Job> => {
+    const statement = await context.sign(signedNameOf(action), { jobId: id, ...Object.fromEntries(given) })
+    return requestJson<Job>(context, `/jobs/${id}/${action}`, {
+      ...init,
+      method: 'POST',
+      body: encodeStatement(statement),
+    })
+  }
+  const job = await send()
+  return job.lostLog && (await rebuildLog(context, job.lostLog)) ? send() : job
+}
+
+/**
+ * Rebuilds a job log without the machines that a forced cancellation has declared dead, and returns whether it has. This is a
+ * request of its own, because it takes rights that a job's owner may lack.
+ */
+async function rebuildLog(context: CommandContext, { name, dead }: NonNullable<Job['lostLog']>): Promise<boolean> {
+  const warn = (text: string): void => context.output.progress(text, 'warning')
+  try {
+    const response = await context.fetch(`http://roost/vo/recovery/job-logs/${name}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ dead }),
+    })
+    const { groups } = (await response.json()) as { groups: { title: string; state: string; missing: string[] }[] }
+    const rebuilt = groups.find(({ state }) => state === 'rebuilt')
+    if (!rebuilt) return false
+    const missing = rebuilt.missing.join(', ')
+    warn(`rebuilt the ${rebuilt.title} without ${missing}; any other jobs that ran there may run again`)
+    return true
+  } catch (thrown) {
+    const { message } = asRoostError(thrown)
+    warn(`the job cannot end until its machine returns, or an admin runs \`roost node rm --force\` for it: ${message}`)
+    return false
+  }
 }
 
 /** The jobs that a command acts on: named by the user, or listed by its filters. */

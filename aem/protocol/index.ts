@@ -80,6 +80,7 @@ export {
   LogGroups,
   logReply,
   ReplicatedJobLog,
+  workersOf,
   type JobLogStatus,
   type LogClient,
   type LogCommand,

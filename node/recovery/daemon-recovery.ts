@@ -33,6 +33,10 @@ export class DaemonRecovery implements RecoverySurface {
     return this.#mutex.run(() => recoverGroups(this.#parts, { isConfirmed: true, volume }))
   }
 
+  rebuildJobLog(name: string, dead: readonly PeerId[]): Promise<RecoveryReport> {
+    return this.#mutex.run(() => recoverGroups(this.#parts, { isConfirmed: true, jobLogs: { name, dead } }))
+  }
+
   merges(): MergeNote[] {
     return this.#parts.groups.recovery.mergeNotes()
   }

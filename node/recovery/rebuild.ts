@@ -6,6 +6,7 @@ import {
   splitGroupId,
   type GroupContents,
   type GroupQuorum,
+  type PeerId,
 } from '../../overlay/index.ts'
 import type { RecoveryReport } from '../api/index.ts'
 import { listSetAside } from './set-aside.ts'
@@ -18,20 +19,29 @@ const FIND_MS = 2_000
 
 type LostGroup = RecoveryReport['groups'][number]
 
+/** Selects the groups to recover. Default: all. */
+export interface RecoveryScope {
+  readonly volume?: string | undefined
+  /** Selects the job logs, or the one with this name, whose missing voters have all been declared dead. */
+  readonly jobLogs?: { readonly name?: string; readonly dead: readonly PeerId[] }
+}
+
 /**
- * Reports the groups that have lost their quorum, or only one volume. With `isConfirmed`, also rebuilds them and waits
- * until they work. A member who is not an admin rebuilds only their own volumes.
+ * Reports the groups that have lost their quorum. With `isConfirmed`, also rebuilds them and waits until they work. A member
+ * who is not an admin rebuilds only their own volumes, and the job logs of their own machines.
  */
 export async function recoverGroups(
   parts: RecoveryDependencies,
-  { isConfirmed, volume }: { readonly isConfirmed: boolean; readonly volume?: string | undefined },
+  { isConfirmed, volume, jobLogs }: RecoveryScope & { readonly isConfirmed: boolean },
 ): Promise<RecoveryReport> {
   const survey = await GridSurvey.take(parts)
   const isMeant = (group: string): boolean => volume === undefined || group === `volume.${volume}`
-  const quorums = survey.quorums.filter(({ group }) => isMeant(group))
+  const quorums = survey.quorums.filter((quorum) =>
+    jobLogs ? lacksOnlyDead(parts, quorum, jobLogs) : isMeant(quorum.group),
+  )
   const lost = quorums.filter(({ hasQuorum }) => !hasQuorum)
   const contents = await survey.describe(lost.flatMap(({ best }) => best ?? []))
-  const vanished = (await findVanished(parts, survey)).filter(({ name }) => isMeant(name))
+  const vanished = jobLogs ? [] : (await findVanished(parts, survey)).filter(({ name }) => isMeant(name))
   const groups = [...describeLost(survey, lost, contents), ...vanished]
   if (volume !== undefined && quorums.length + vanished.length === 0)
     throw new RoostError('VOLUME_NOT_FOUND', `no reachable machine has a replica of volume ${volume}`, {
@@ -64,16 +74,23 @@ export async function recoverGroups(
   return { groups, setAside: await listSetAside(parts), warnings }
 }
 
+function lacksOnlyDead(
+  { vo }: RecoveryDependencies,
+  { group, missing }: GroupQuorum,
+  { name, dead }: NonNullable<RecoveryScope['jobLogs']>,
+): boolean {
+  const id = splitGroupId(group)
+  const isDead = (node: PeerId): boolean => dead.includes(node) || vo.roster.view.revocations.get(node)?.isDead === true
+  return id.kind === 'jobs' && id.name === (name ?? id.name) && missing.every(isDead)
+}
+
 /** Selects the lost groups that this node's user may rebuild without being an admin. Throws if others own them all. */
 function selectOwned(
   { vo }: RecoveryDependencies,
   lost: readonly GroupQuorum[],
   contents: ReadonlyMap<string, GroupContents>,
 ): GroupQuorum[] {
-  const owned = lost.filter(
-    ({ group, best }) =>
-      best && splitGroupId(group).kind === 'volume' && contents.get(best.id)?.owner === vo.admin.member,
-  )
+  const owned = lost.filter(({ best }) => best && contents.get(best.id)?.owner === vo.admin.member)
   if (owned.length === 0 && lost.length > 0) vo.admin.requireCanSign()
   return owned
 }

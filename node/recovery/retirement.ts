@@ -1,6 +1,6 @@
 import { availabilityOf, nearest, RoostError, type GroupQuorum, type PeerId } from '../../overlay/index.ts'
 import type { RetirementReport } from '../api/index.ts'
-import { findVanished } from './rebuild.ts'
+import { findVanished, recoverGroups } from './rebuild.ts'
 import { GridSurvey, type RecoveryDependencies } from './survey.ts'
 
 /**
@@ -92,10 +92,19 @@ export class Retirement {
     if (!force && (report.state === 'active' || moving.length + runningCount > 0))
       return { ...report, state: 'retiring' }
     const isDead = force && ['dead', 'left'].includes(this.#parts.nodes.get(id)?.state ?? '')
+    const rebuilt = isDead ? await this.#rebuildJobLogs() : []
     const { warnings = [] } = isRevoked ? {} : await membership.revoke({ targets: [id], force: true, isDead })
     this.#seenUp.delete(id)
     const unmoved = moving.length > 0 ? [`--force did not wait for ${moving.join('; ')}`] : []
-    return { ...report, state: 'removed', warnings: [...obstacles, ...unmoved, ...report.warnings, ...warnings] }
+    const left = obstacles.filter((text) => !rebuilt.some((title) => text.startsWith(`${title}: `)))
+    const notes = rebuilt.map((title) => `${title}: rebuilt without ${name}; its unfinished jobs may run again`)
+    return { ...report, state: 'removed', warnings: [...left, ...notes, ...unmoved, ...report.warnings, ...warnings] }
+  }
+
+  /** Rebuilds the job logs that wait for this machine, and returns their titles. A volume's rebuild is left to `roost recover`. */
+  async #rebuildJobLogs(): Promise<string[]> {
+    const { groups } = await recoverGroups(this.#parts, { isConfirmed: true, jobLogs: { dead: [this.#node.id] } })
+    return groups.flatMap(({ state, title }) => (state === 'rebuilt' ? title : []))
   }
 
   async cancel(): Promise<RetirementReport> {

@@ -14,7 +14,7 @@ export function registerControl(program: Command, context: CommandContext): void
       examples("cancel @last --reason 'wrong input'", 'cancel --all', 'cancel --state queued --since 1h'),
     )
     .option('--reason <text>', 'a reason to record in the job log')
-    .option('--force', 'do not wait for machines that are down, although the job may still be running there')
+    .option('--force', "declare the job's machines dead if they are down; if they are only cut off, jobs may run twice")
     .action(async (jobs: string[], options: ActionOptions) =>
       (await import('./cancel.ts')).cancel(await forViewing(context, 'using'), jobs, options),
     )

@@ -59,6 +59,8 @@ export interface LogGroupsDependencies {
   readonly archive: (jobId: JobId, log: readonly JobEvent[]) => Promise<void>
   /** Returns whether results of local units or saved files have yet to be backed up. A retirement waits for them. */
   readonly hasUnsentResults?: () => boolean
+  /** Returns the members who own a machine. */
+  readonly ownersOf?: ((node: PeerId) => readonly string[]) | undefined
   /** Called when a replica opens on this node. */
   readonly onReplica?: () => void
   /** Selects the finished jobs that are past their retention. */
@@ -156,7 +158,7 @@ export class LogGroups extends LocalReplicas {
       mayLead: (name, peer) => this.#mayVoteAlone(name, peer),
       isInUse: (name) => this.#isInUse(name),
       isDispensable: (name, peer) => this.logs.get(name)?.head?.mandate.home === peer,
-      inspector: jobLogInspector(host.runtime.crypto),
+      inspector: jobLogInspector(host.runtime.crypto, (node) => this.#dependencies.ownersOf?.(node) ?? []),
       onSetAside: (name) => {
         watcher.release(name)
         this.logs.delete(name)

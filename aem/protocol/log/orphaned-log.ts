@@ -188,6 +188,7 @@ export function hasFullChain({ mandate: delegation, holder: leader }: LogHead, s
   return leader === self && delegatesOf(delegation).includes(self) && !mayExtend(delegation, self)
 }
 
-function workersOf({ units, array }: JobView): readonly PeerId[] {
+/** Returns the nodes on which a job may have units. */
+export function workersOf({ units, array }: JobView): readonly PeerId[] {
   return [...units.flatMap((unit) => (unit.node && !isUnitOver(unit) ? unit.node : [])), ...(array?.nodes ?? [])]
 }

@@ -1,6 +1,7 @@
 import { asRoostError, requireScope, RoostError, type PeerId, type ReportFailure } from '../../../overlay/index.ts'
 import {
   isFinal,
+  isForcedIn,
   JOB_ACTIONS,
   ownsJobsOf,
   readActionBody,
@@ -149,7 +150,8 @@ export class JobActions {
       await this.#stopHere(logged.id)
     }
     const view = (await stale.withoutController(logged.id)) ?? logged
-    return { ...ownJob(view), ...stale.interruptionOf(view), isStale: true }
+    const lostLog = isForcedIn(checked.body) && !isFinal(view.state) && (await stale.lostLogOf(view))
+    return { ...ownJob(view), ...stale.interruptionOf(view), isStale: true, ...(lostLog && { lostLog }) }
   }
 
   /** Stops a job's units on this node. They count as evicted, so that the job does not fail before it is cancelled. */

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { asRoostError, BoundedMap, RoostError, type PeerId } from '../../../overlay/index.ts'
+import { asRoostError, BoundedMap, RoostError, splitGroupId, type PeerId } from '../../../overlay/index.ts'
 import {
   describeExit,
   describeUnavailableLog,
@@ -14,6 +14,7 @@ import {
   submittedIdOf,
   unitIdOf,
   viewOf,
+  workersOf,
   type JobAgent,
   type JobEvent,
   type JobId,
@@ -95,6 +96,16 @@ export class StaleJobs {
     if (agent.view(submitted)) return false
     const stored = (await logGroups.stored()).find(({ log }) => log.log(submitted, 1, 1).length > 0)
     return stored !== undefined && !this.#mayHaveController(stored)
+  }
+
+  /** Names a job's log, if every voter that may be missing is one of the job's own machines. */
+  async lostLogOf(view: JobView): Promise<Job['lostLog']> {
+    const { logGroups, self } = this.#dependencies
+    const stored = (await logGroups.stored()).find(({ origin }) => origin === view.controller)
+    const workers = workersOf(view)
+    const dead = stored?.voters.filter((peer) => peer !== self && workers.includes(peer)) ?? []
+    if (dead.length === 0 || !stored?.voters.every((peer) => dead.includes(peer) || this.#isUp(peer))) return undefined
+    return { name: splitGroupId(stored.id).name, dead }
   }
 
   /** Returns a job from this node's replica of its log, if no controller answers for it. */

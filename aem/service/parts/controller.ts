@@ -67,6 +67,7 @@ function createJobLogs(earlier: Earlier, records: DirectoryPublisher, later: Lat
     localJobs,
     jobLogs,
     removeInputs: (jobId) => inputs.remove(jobId),
+    ownersOf: earlier.common.ownersOf,
     onReplica: () => records.announceNode(),
     hasUnsentResults: later.hasUnsentResults,
     matchesStatement: (event) => matchesStatement(event, host.runtime.crypto),

@@ -1,7 +1,7 @@
 import { type OpenAPIHono, z } from '@hono/zod-openapi'
 import { body, createRouter, json, route } from '../../../lib/http/routes/index.ts'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
-import { GROUP_COUNT_MAX, LOCAL } from '../../../overlay/index.ts'
+import { GROUP_COUNT_MAX, LOCAL, VOTERS_MAX } from '../../../overlay/index.ts'
 
 const name = z.string().min(1).max(256)
 const text = z.string()
@@ -69,6 +69,7 @@ export type ReplicasQuery = z.infer<typeof replicasQuerySchema>
 export interface RecoverySurface {
   preview(volume?: string): Promise<RecoveryReport>
   rebuild(volume?: string): Promise<RecoveryReport>
+  rebuildJobLog(name: string, dead: readonly string[]): Promise<RecoveryReport>
   merges(): MergesReport['merges']
   export(directory: string): Promise<ExportReport>
   discard(): Promise<RecoveryReport['setAside']>
@@ -100,7 +101,8 @@ export const routes = {
     audit: { action: 'vo.rebuild' },
     ...recovery,
     summary: 'Rebuild those groups from their surviving replicas',
-    description: 'A member who is not an admin rebuilds only the volumes that they own.',
+    description:
+      'A member who is not an admin rebuilds only the volumes that they own, and the job logs of their machines.',
   }),
   previewVolume: route('GET /vo/recovery/volumes/{volume}', {
     access: { callers: LOCAL },
@@ -112,6 +114,14 @@ export const routes = {
     audit: { action: 'vo.rebuild' },
     ...volumeRecovery,
     summary: 'Rebuild one volume, as its owner or an admin',
+  }),
+  rebuildJobLog: route('POST /vo/recovery/job-logs/{name}', {
+    access: { callers: ['owner'], role: 'member', console: false },
+    audit: { action: 'vo.rebuild' },
+    ...recovery,
+    summary: 'Rebuild one job log, if all of its missing voters are declared dead',
+    description: "For an admin, or the owner of the log's submit machine. See `lostLog` in a job.",
+    request: { params: z.object({ name }), ...body(z.object({ dead: z.array(name).max(VOTERS_MAX) })) },
   }),
   merges: route('GET /node/set-aside/merges', {
     summary: "List the conflicts and failures in merging this machine's set-aside changes",
@@ -195,6 +205,10 @@ export function recoveryRoutes(load: () => Promise<RecoverySurface>): OpenAPIHon
   app.openapi(routes.rebuildVolume, async (context) =>
     context.json(await (await load()).rebuild(context.req.valid('param').volume), 200),
   )
+  app.openapi(routes.rebuildJobLog, async (context) => {
+    const { dead } = context.req.valid('json')
+    return context.json(await (await load()).rebuildJobLog(context.req.valid('param').name, dead), 200)
+  })
   app.openapi(routes.merges, async (context) => context.json({ merges: (await load()).merges() }, 200))
   for (const action of ['status', 'cancel'] as const)
     app.openapi(routes[action], async (context) =>

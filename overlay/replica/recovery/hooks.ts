@@ -103,7 +103,7 @@ export interface GroupContents {
   readonly warnings: string[]
   /** What has yet to move off the node that is about to leave. */
   readonly moving?: string | undefined
-  /** A volume's owner. */
+  /** The member who may rebuild it without being an admin. */
   readonly owner?: PeerId | undefined
 }
 

@@ -48,9 +48,10 @@ export function ownerOrderKey({ owner, successor, generation }: OwnerRebuild): s
   return `${owner} ${successor} ${generation}`
 }
 
-/** Reports whether a member's order concerns one volume and nothing else. */
+/** Reports whether a member's order concerns one volume or job log, and nothing else. */
 export function isOwnersToGive({ group, successor, source, original }: Rebuild): boolean {
   const { kind, isRebuilt } = splitGroupId(successor)
   const isOneGroup = [successor, source, original].every((id) => splitGroupId(id).group === group)
-  return kind === 'volume' && isOneGroup && isRebuilt && successor !== source && !splitGroupId(original).isRebuilt
+  const isOwnable = kind === 'volume' || kind === 'jobs'
+  return isOwnable && isOneGroup && isRebuilt && successor !== source && !splitGroupId(original).isRebuilt
 }

@@ -1,8 +1,8 @@
-import { readdirSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { until, type Machine } from '../../support/machine.ts'
-import { gridOf } from '../../support/machines.ts'
+import { gridOf, type Member } from '../../support/machines.ts'
 
 const machines: Machine[] = []
 afterAll(async () => {
@@ -43,4 +43,61 @@ test('cancel and rerun work while the only other machine is down', { timeout: 30
   for (const job of [id, local])
     await until('the job is cancelled', async () => (await home.json('show', job)).state === 'cancelled', 120_000)
   await until('the request is gone', () => readdirSync(join(home.dataDir, 'plugins/aem/cancellations')).length === 0)
+})
+
+/** Runs a singleton on the other machine of a grid of two, with a dependant and a successor, and kills that machine's daemon. */
+async function loseOnlyVoter(submitter: Member, worker: Member): Promise<{ id: string; followers: string[] }> {
+  const home = submitter.machine
+  const submit = async (name: string, job: object): Promise<string> => {
+    const file = join(home.userDir, `${name}.json`)
+    writeFileSync(file, JSON.stringify(job))
+    return (await home.json('submit', file)).id
+  }
+  const where = `Name == "${(await worker.machine.ask('/status')).name}"`
+  const id = await submit('first', { name: 'only', singleton: true, where, run: 'sleep 600' })
+  const followers = [
+    await submit('next', { name: 'only', singleton: true, run: 'true' }),
+    await submit('dependant', { after: { job: id, on: 'any' }, run: 'true' }),
+  ]
+  await until('the worker has the only vote', async () => {
+    const { state, controlledBy } = await home.json('show', id)
+    return state === 'running' && controlledBy === worker.id
+  })
+  await worker.machine.kill(worker.daemon, 'SIGKILL')
+  await until('the job has no controller', async () => (await home.json('show', id)).isStale === true)
+  return { id, followers }
+}
+
+test('cancel --force by a member who is no admin ends the wait for the only voter', { timeout: 300_000 }, async () => {
+  const [worker, submitter] = await gridOf(2, machines)
+  const home = submitter!.machine
+  const { id, followers } = await loseOnlyVoter(submitter!, worker!)
+  expect(await home.run('cancel', '--force', id)).toMatchObject({
+    status: 0,
+    stderr: expect.stringContaining('rebuilt the job log of n2 without n1'),
+  })
+  expect((await home.run('wait', id)).stdout).toContain('cancelled')
+  expect(await home.run('wait', ...followers)).toMatchObject({ status: 0 })
+
+  await worker!.machine.up()
+  const runsThere = async (): Promise<boolean> =>
+    (await worker!.machine.run('node', 'jobs')).stdout.includes(id.slice(0, 8))
+  await until('the returning worker stops the job', async () => !(await runsThere()), 120_000)
+  expect(await worker!.machine.json('show', id)).toMatchObject({ state: 'cancelled' })
+})
+
+test('node rm --force ends the wait for the only voter', { timeout: 300_000 }, async () => {
+  const [submitter, worker] = await gridOf(2, machines)
+  const home = submitter!.machine
+  const { id, followers } = await loseOnlyVoter(submitter!, worker!)
+  await home.json('cancel', id)
+  const waiting = home.run('wait', id)
+  const { status, stderr } = await home.run('node', 'rm', '--force', 'n2')
+  expect({ status, stderr }).toEqual({
+    status: 0,
+    stderr: expect.stringContaining('job log of n1: rebuilt without n2'),
+  })
+  expect(stderr).not.toContain('roost recover')
+  expect(await waiting).toMatchObject({ stdout: expect.stringContaining('cancelled') })
+  expect(await home.run('wait', ...followers)).toMatchObject({ status: 0 })
 })

@@ -174,6 +174,13 @@ export const jobSchema = z
       .string()
       .optional()
       .openapi({ description: 'With `isStale`: which machines the job is waiting for.' }),
+    lostLog: z
+      .object({ name: z.string(), dead: z.array(z.string()) })
+      .optional()
+      .openapi({
+        description:
+          "After a forced cancellation that was kept: the job's log, and those of the job's machines that it needs. See `POST /vo/recovery/job-logs/{name}`.",
+      }),
   })
   .openapi('Job')
 

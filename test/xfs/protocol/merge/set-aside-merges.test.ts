@@ -288,5 +288,5 @@ test("an owner's order cannot reach beyond one volume", () => {
   expect(isOwnersToGive(order)).toBe(true)
   for (const field of ['group', 'source', 'original', 'successor'] as const)
     expect(isOwnersToGive({ ...order, [field]: order[field].replace(VOLUME, 'other') })).toBe(false)
-  expect(isOwnersToGive(JSON.parse(JSON.stringify(order).replaceAll('volume.', 'jobs.')))).toBe(false)
+  expect(isOwnersToGive(JSON.parse(JSON.stringify(order).replaceAll('volume.', 'space.')))).toBe(false)
 })
