@@ -13,6 +13,7 @@ import {
   submittedIdOf,
   type Interrupted,
   type JobAgent,
+  type JobId,
   type JobState,
   type JobView,
   type ObservedJob,
@@ -22,7 +23,7 @@ import {
 import type { Job } from '../http/index.ts'
 
 export interface InterruptionSources {
-  readonly nodes: Pick<Nodes, 'get'>
+  readonly nodes: Pick<Nodes, 'get' | 'hasSeveralCells'>
   readonly launcher: Pick<BackEnd, 'isFrozen' | 'isSuspended'>
   readonly agent: Pick<JobAgent, 'view'>
 }
@@ -32,10 +33,19 @@ export type JobStatus = Pick<Job, 'status'> & Partial<Interrupted>
 
 type StartedJob = ObservedJob & { readonly state: JobState }
 
+type ElementOf = (id: JobId) => ObservedJob | undefined
+
+/** Stands for a node that this daemon has not heard of since it started. */
+const UNHEARD_NODE = { name: 'its machine', state: 'dead', attributes: {} } as const
+
 /** Returns a job's status and, if it is not making progress although it has started, why. */
-export function interruptionOf(job: JobView | StartedJob, sources: InterruptionSources): JobStatus {
+export function interruptionOf(
+  job: JobView | StartedJob,
+  sources: InterruptionSources,
+  elementOf: ElementOf = (id) => sources.agent.view(id),
+): JobStatus {
   const { state, cancelling, suspending } = job
-  const interrupted = findInJobOrArray(job, sources)
+  const interrupted = findInJobOrArray(job, observerOf(sources), elementOf)
   return { ...interrupted, status: stateText({ state, cancelling, suspending, ...interrupted }) }
 }
 
@@ -54,24 +64,36 @@ export function withUnitStatus(job: Job, sources: InterruptionSources & { readon
 function observerOf({ nodes, launcher }: InterruptionSources): Observer {
   return {
     wallMs: Date.now(),
-    nodeOf: (id) => nodes.get(id),
+    nodeOf: (id) => nodes.get(id) ?? (nodes.hasSeveralCells?.() ? undefined : UNHEARD_NODE),
     isFrozen: (unitId) => launcher.isFrozen?.(unitId) === true,
   }
 }
 
 /** An array is interrupted if all that runs of it is. */
-function findInJobOrArray(job: JobView | ObservedJob, sources: InterruptionSources): Interrupted | undefined {
-  const observer = observerOf(sources)
+function findInJobOrArray(
+  job: JobView | ObservedJob,
+  observer: Observer,
+  elementOf: ElementOf,
+): Interrupted | undefined {
   if (!('array' in job) || !job.array) return findInterruption(job, observer)
-  const running = groupsOf(job.array).find(({ state }) => state === 'running')
   let first: Interrupted | undefined
-  for (const index of running ? indexesOf(running) : []) {
-    const element = sources.agent.view(elementIdOf(job.id, index))
-    const found = element && findInterruption(element, observer)
+  for (const part of runningPartsOf(job, elementOf)) {
+    const found = part && findInterruption(part, observer)
     if (!found) return undefined
     first ??= found
   }
   return first
+}
+
+/** Yields an array's leased ranges, each as a job of one unit, and its running elements. */
+function* runningPartsOf(job: JobView, elementOf: ElementOf): Generator<ObservedJob | undefined> {
+  for (const { node } of job.array!.ranges) yield { ...job, units: [{ index: 0, state: 'running', node }] }
+  const running = groupsOf(job.array!).find(({ state }) => state === 'running')
+  for (const index of running ? indexesOf(running) : []) {
+    const element = elementOf(elementIdOf(job.id, index))
+    // Without a controller, the log does not learn that an element on this node has exited.
+    if (!element?.units.every(({ state }) => state === 'exited')) yield element
+  }
 }
 
 /** Returns why a unit on this node is standing still, if it is. `attributes` are this node's. */

@@ -141,17 +141,18 @@ export class JobActions {
   /** Keeps the owner's cancellation of a job without a controller. Returns undefined if the request is not of that kind. */
   async #keep(prefix: string, statement: Uint8Array, { wasTriedHere }: Attempt): Promise<Job | undefined> {
     const { stale, check, cancellations } = this.#dependencies
-    const logged = await stale.withoutController(prefix)
-    if (!logged) return undefined
+    const found = await stale.withoutController(prefix)
+    if (!found) return undefined
+    const logged = found.view
     const checked = check(decodeStatement(statement), signedNameOf('cancel'), { fresh: !wasTriedHere })
     if (!ownsJobsOf(checked, logged.owner) || readActionBody(checked.body).jobId !== logged.id) return undefined
     if (!isFinal(logged.state)) {
       await cancellations.keep(logged.id, statement)
       await this.#stopHere(logged.id)
     }
-    const view = (await stale.withoutController(logged.id)) ?? logged
+    const { view, status } = (await stale.withoutController(logged.id)) ?? found
     const lostLog = isForcedIn(checked.body) && !isFinal(view.state) && (await stale.lostLogOf(view))
-    return { ...ownJob(view), ...stale.interruptionOf(view), isStale: true, ...(lostLog && { lostLog }) }
+    return { ...ownJob(view), ...status, isStale: true, ...(lostLog && { lostLog }) }
   }
 
   /** Stops a job's units on this node. They count as evicted, so that the job does not fail before it is cancelled. */

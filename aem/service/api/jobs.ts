@@ -155,13 +155,13 @@ export class JobApi {
           ? [
               {
                 ...summaryOf(one.view, this.#dependencies),
-                ...stale.interruptionOf(one.view),
+                ...one.status,
                 ...(query.details && detailsOf(one.view)),
                 ...(query.placedOn && placedOn(nodesOf(one.view), query.node)),
               },
             ]
           : []
-      const job = { ...one.job, ...stale.interruptionOf(one.job) }
+      const job = { ...one.job, ...one.status }
       const placed =
         query.placedOn &&
         placedOn(
@@ -214,8 +214,8 @@ export class JobApi {
     const visible = (view: JobView): Job => (readers.mayRead(view, call) ? ownJob(view) : publicJob(view))
     const stored = call.markStale && (await stale.find(prefix, call))
     if (stored) {
-      const [job, known] = 'view' in stored ? [visible(stored.view), stored.view] : [stored.job, stored.job]
-      return { ...this.#withHeir(job), ...stale.interruptionOf(known), isStale: true, staleReason: stored.staleReason }
+      const job = 'view' in stored ? visible(stored.view) : stored.job
+      return { ...this.#withHeir(job), ...stored.status, isStale: true, staleReason: stored.staleReason }
     }
     const location = await this.#resolver.resolve(prefix, call)
     if (location.controller === undefined) {
@@ -252,7 +252,7 @@ export class JobApi {
   /** Returns a job's whole submission, if its owner has signed the request. It never changes, so any copy of the log will do. */
   async #ownSubmission(prefix: string, call: ApiRequest): Promise<{ job: Job; body: Plain }> {
     const { readers, remoteJobs, sealed, stale } = this.#dependencies
-    const stored = call.markStale && (await stale.withoutController(prefix))
+    const stored = call.markStale && (await stale.withoutController(prefix))?.view
     const { id } = stored ?? (await this.#resolver.resolve(prefix, call))
     const job = stored ? publicJob(stored) : await remoteJobs.look(id)
     // Another member is refused before any key is asked for.

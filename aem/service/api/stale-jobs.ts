@@ -38,8 +38,10 @@ const KEPT_REASON = 'being cancelled: this machine keeps the request until the j
 
 type KnownUnit = ReturnType<JobAgent['knownUnits']>[number]
 
+type LoggedJob = Extract<StoredJob, { readonly view: JobView }>
+
 /** A job from a replica of its log, or what its units on this node tell about it. */
-export type StoredJob = { readonly view: JobView } | { readonly job: Job }
+export type StoredJob = ({ readonly view: JobView } | { readonly job: Job }) & { readonly status: JobStatus }
 
 interface Dependencies extends Pick<
   ApiDependencies,
@@ -83,7 +85,7 @@ export class StaleJobs {
       failure?.code === 'JOB_NOT_FOUND' && units.some(({ status }) => this.#isUp(status.order.controller))
     if (!failure || isForgotten) return undefined
     const job = jobOfUnits(units.filter(({ status }) => status.order.jobId === id + element))
-    const found = stored ? { view: this.#viewOf(stored, id + element) } : job && { job }
+    const found = stored ? this.#fromLog(stored, id + element) : job && this.#fromUnits(job)
     if (!found) throw failure
     markStale()
     return { ...found, staleReason: describeOutage(stored, units[0]?.status.order.controller, this.#dependencies) }
@@ -109,21 +111,10 @@ export class StaleJobs {
   }
 
   /** Returns a job from this node's replica of its log, if no controller answers for it. */
-  async withoutController(text: string): Promise<JobView | undefined> {
+  async withoutController(text: string): Promise<LoggedJob | undefined> {
     // Without a replica, the caller's own search says more about the outage.
     const found = await this.find(text, { markStale: () => {} }).catch(() => undefined)
-    return found && 'view' in found ? found.view : undefined
-  }
-
-  /** Explains why a job from `find` or `list` has stalled. An array is judged by its elements on this node. */
-  interruptionOf(job: JobView | Job): JobStatus {
-    if (!job.array) return interruptionOf(job, this.#dependencies)
-    const units = this.#dependencies.agent
-      .running()
-      .filter(({ order }) => submittedIdOf(order.jobId) === job.id)
-      .map(({ order: { index, unitId } }) => ({ index, unitId, state: 'running', node: this.#dependencies.self }))
-    const { owner, state, reason, cancelling } = job
-    return interruptionOf({ owner, state, reason, cancelling, units }, this.#dependencies)
+    return found && 'view' in found ? found : undefined
   }
 
   /** Returns the events that this node has of a job or array. */
@@ -135,18 +126,20 @@ export class StaleJobs {
   async list(origins: ReadonlySet<PeerId>): Promise<{ jobs: StoredJob[]; replicated: ReadonlySet<PeerId> }> {
     const { agent, logGroups } = this.#dependencies
     const logs = (await logGroups.stored()).filter(({ origin }) => origins.has(origin))
-    const views = logs.flatMap((stored) => stored.log.jobs().map((id) => this.#viewOf(stored, id)))
-    const logged = new Set(views.map(({ id }) => id))
+    const fromLogs = logs.flatMap((stored) => stored.log.jobs().map((id) => this.#fromLog(stored, id)))
+    const logged = new Set(fromLogs.map(({ view }) => view.id))
     const units = agent
       .knownUnits()
       .filter(({ status: { order } }) => origins.has(order.controller) && !logged.has(submittedIdOf(order.jobId)))
     const others = [...Map.groupBy(units, ({ status }) => status.order.jobId).values()].flatMap((some) => {
       const job = jobOfUnits(some)
       // Nothing here says whether a job went on elsewhere after its local units were accounted for.
-      return job && (job.state !== 'running' || some.some(({ status }) => !status.isSettled)) ? { job } : []
+      return job && (job.state !== 'running' || some.some(({ status }) => !status.isSettled))
+        ? this.#fromUnits(job)
+        : []
     })
     return {
-      jobs: [...views.map((view) => ({ view })), ...others],
+      jobs: [...fromLogs, ...others],
       replicated: new Set(logs.map(({ origin }) => origin)),
     }
   }
@@ -191,6 +184,15 @@ export class StaleJobs {
       setTimeout(() => this.#probes.delete(id), PROBED_MS).unref()
     })
     return probe
+  }
+
+  #fromLog(stored: StoredLog, id: JobId): LoggedJob {
+    const view = this.#viewOf(stored, id)
+    return { view, status: interruptionOf(view, this.#dependencies, (element) => this.#viewOf(stored, element)) }
+  }
+
+  #fromUnits(job: Job): StoredJob {
+    return { job, status: interruptionOf(job, this.#dependencies) }
   }
 
   /** Returns a job as its log has it, with the exits of local units and the cancellation that could not be logged. */

@@ -36,7 +36,7 @@ test('cancel and rerun work while the only other machine is down', { timeout: 30
   await until('the job on n1 has stopped', async () => !(await runsHere()), 30_000)
   await home.kill(submitter!.daemon, 'SIGKILL')
   await home.up()
-  expect(await home.json('show', id)).toMatchObject({ state: 'running', cancelling: {}, isStale: true })
+  expect(await home.json('show', id)).toMatchObject({ status: 'cancelling, out of contact', isStale: true })
   expect(await home.run('rerun', id)).toMatchObject({ status: 0, stdout: 'again\n' })
 
   await worker!.machine.up()
