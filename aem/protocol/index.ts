@@ -27,6 +27,7 @@ export {
   scriptOf,
   cpuMsOf,
   elementIdOf,
+  LEASE_MS,
   EVENT_DATA_CHARS_MAX,
   EVENTS_COUNT_MAX,
   isEventName,

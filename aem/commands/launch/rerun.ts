@@ -11,7 +11,6 @@ import {
   readDescription,
   RUN_LABELS,
   sandboxFileOf,
-  stateText,
   subsetText,
   volumePathOf,
   type JobFields,
@@ -32,6 +31,7 @@ import { learnRerunsOf, withRunLabels } from '../grid-runs.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
 import { withEarlierResults, withStartLabel } from '../results/index.ts'
 import { rerunsOf } from '../runs.ts'
+import { isStillStopping, waitUntilStopped } from './cancelled-run.ts'
 import { withContinuation } from './continuation.ts'
 import { modifiedMsOf, planFile } from './file-plans.ts'
 import { runInForeground } from './follow.ts'
@@ -64,10 +64,14 @@ export async function rerun(context: CommandContext, name: string, options: Reru
   const { confirm, detach } = options
   const { output } = context
   const viewing = await forViewing(context, 'using')
-  const past = await fetchPastJob(viewing, name)
+  let past = await fetchPastJob(viewing, name)
   if (detach && past.description.interactive) throw new RoostError('USAGE', 'an interactive job cannot be detached')
+  if (isStillStopping(past.job)) {
+    await waitUntilStopped(viewing, past.job)
+    past = await fetchPastJob(viewing, past.job.id)
+  }
   if (!isFinal(past.job.state))
-    output.progress(`job ${shortId(past.job.id)} is still ${stateText(past.job)}`, 'warning')
+    output.progress(`job ${shortId(past.job.id)} is still ${past.job.status}, so both may run at once`, 'warning')
   const planned = await planRerun(past.job.isStale ? viewing : context, past, options)
   if (typeof planned === 'string') {
     output.document({ id: null })

@@ -4,6 +4,7 @@ import { z } from 'zod'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { readActionRequest } from '../../client/index.ts'
+import { isStillStopping } from './cancelled-run.ts'
 import { PAGE_KEY_FIELDS } from './page-key.ts'
 import { fetchPastJob } from './past-job.ts'
 import { submitPlan } from './plan.ts'
@@ -38,6 +39,10 @@ export async function rerunFromPage(context: CommandContext, request: Request): 
   const past = await fetchPastJob(context, id)
   if (past.description.interactive)
     throw new RoostError('USAGE', 'an interactive job needs a terminal', { hint: `use \`roost rerun ${past.id}\`` })
+  if (isStillStopping(past.job))
+    throw new RoostError('CONFLICT', `the job is still ${past.job.status}, and its rerun must not start beside it`, {
+      hint: 'try again when it has ended, or force the cancellation if its machine is gone for good',
+    })
   const options = { same: true, deps, ...(failed && { failed }) } as const
   const planned = await planRerun(context, past, options)
   if (typeof planned === 'string') throw new RoostError('CONFLICT', planned, { hint: 'repeat the whole job instead' })

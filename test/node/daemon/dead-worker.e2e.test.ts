@@ -101,3 +101,15 @@ test('node rm --force ends the wait for the only voter', { timeout: 300_000 }, a
   expect(await waiting).toMatchObject({ stdout: expect.stringContaining('cancelled') })
   expect(await home.run('wait', ...followers)).toMatchObject({ status: 0 })
 })
+
+test('rerun waits until the cancelled job has stopped', { timeout: 120_000 }, async () => {
+  const { machine } = (await gridOf(1, machines))[0]!
+  const script = "trap 'sleep 6; exit' TERM; echo ready; sleep 600 & wait"
+  const { id } = await machine.json('run', '--detach', '--grace', '1m', script)
+  await until('the job has set its trap', async () => (await machine.run('logs', id)).stdout.includes('ready'))
+  await machine.json('cancel', id)
+  const { id: again } = await machine.json('rerun', '--detach', id)
+  const [first, second] = [await machine.json('show', id), await machine.json('show', again)]
+  expect(second.submittedAtMs).toBeGreaterThanOrEqual(first.endedAtMs)
+  await machine.json('cancel', again)
+})
