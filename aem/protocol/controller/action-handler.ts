@@ -26,6 +26,7 @@ import {
   jobNotFound,
   outcomeOf,
   readSize,
+  SUSPENDED_HOLD,
   type JobView,
   type UnitView,
   ownsJobsOf,
@@ -126,7 +127,8 @@ export class ActionHandler {
     if (jobId !== job.id) throw new RoostError('CONFLICT', 'cannot hold a single array element; hold the whole array')
     await this.#changeHold(request, (view) => {
       // An admin's hold replaces one that the owner could release, and any hold outlasts a suspension.
-      const isStronger = view.held && ((isAdmin && view.held.by !== by) || view.held.reason === SUSPENDED)
+      const isStronger =
+        view.held && ((isAdmin && view.held.by !== by) || [SUSPENDED, SUSPENDED_HOLD].includes(view.held.reason))
       const replacesHold = isStronger && !isFinal(view.state) && !view.cancelling
       return isHoldable(view) || replacesHold ? { type: 'held', by, reason } : undefined
     })
@@ -176,7 +178,10 @@ export class ActionHandler {
     const { by, reason = 'by its owner' } = request
     const decide: Decision = (view) => {
       const wasOn = (view.suspending ?? view.suspension)?.isOn ?? false
-      return isRunning(view) && wasOn !== isOn ? { type: 'suspending', isOn, by, reason } : undefined
+      if (!isOn && view.held?.reason === SUSPENDED_HOLD && !isFinal(view.state)) return { type: 'released', by }
+      // An attempt that is ending passes its suspension on to the next.
+      const mayChange = view.placement === 'placed' && !isFinal(view.state) && !view.cancelling
+      return mayChange && wasOn !== isOn ? { type: 'suspending', isOn, by, reason } : undefined
     }
     const apply = async (job: ControlledJob): Promise<PeerId[]> => {
       await job.append(once(request, decide))
@@ -195,7 +200,7 @@ export class ActionHandler {
     const goal = isOn ? 'suspended' : 'resumed'
     throw new RoostError('PEER_UNREACHABLE', `the job is not ${goal} yet: ${nodes.join(', ')} has not confirmed it`, {
       certain: false,
-      hint: 'the request is recorded, and takes effect when the machine accepts it, unless the job has restarted elsewhere by then; see `roost ps`',
+      hint: 'the request is recorded, and takes effect when the machine accepts it or the attempt ends; see `roost ps`',
     })
   }
 

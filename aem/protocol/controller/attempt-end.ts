@@ -41,7 +41,13 @@ export function afterUnits(view: JobView): JobEventPayload | undefined {
     const { cause, reason } = view.retrying
     const how = cause === 'node-loss' || cause === 'exit' ? 'failed' : 'ended'
     const warning = startOverWarning(view)
-    return { type: 'queued', reason: shorten(`attempt ${view.attempt} ${how}: ${reason}`), ...(warning && { warning }) }
+    const wanted = view.suspending ?? view.suspension
+    return {
+      type: 'queued',
+      reason: shorten(`attempt ${view.attempt} ${how}: ${reason}`),
+      ...(warning && { warning }),
+      ...(wanted?.isOn && { suspendedBy: wanted.by }),
+    }
   }
   if (awaitsFinalCheckpoint(view)) return lastCheckpoint(view)
   return { type: 'ended', ...outcomeOf(view) }

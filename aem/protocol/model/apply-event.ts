@@ -14,7 +14,7 @@ import {
 import { arrived, checkpointed, withKeepers, withoutPending } from './checkpoint-events.ts'
 import { isCustodyEvent, isFinal, type JobEvent, type JobState, type RetryCause, type Silence } from './events.ts'
 import { releaseHeldUnits } from './held-units.ts'
-import { suspendingText } from './event-text.ts'
+import { SUSPENDED_HOLD, suspendingText } from './event-text.ts'
 import { describeExit } from './exit-text.ts'
 import type { JobView, UnitState, UnitView } from './job-view.ts'
 import { ownUnits, sizeAfter, sizeForRetry } from './size.ts'
@@ -52,6 +52,13 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }
   switch (event.type) {
     case 'queued': {
       const queued = requeued(withWarning(next, event), event.atMs)
+      if (event.suspendedBy !== undefined)
+        return {
+          ...queued,
+          state: 'held',
+          reason: SUSPENDED_HOLD,
+          held: { by: event.suspendedBy, reason: SUSPENDED_HOLD },
+        }
       return view.held ? { ...queued, state: 'held' } : { ...queued, reason: event.reason }
     }
     case 'awaited':

@@ -133,3 +133,6 @@ export function keptText({ keepers, checkpoint }: JobEvent & { readonly type: 'k
   const subject = checkpoint === undefined ? 'its inputs are' : `checkpoint ${checkpoint} is`
   return `${subject} stored on ${keepers.length === 1 ? 'one machine' : `${keepers.length} machines`}`
 }
+
+/** The reason of the hold that stands in for a suspension after the attempt has ended. */
+export const SUSPENDED_HOLD = 'it was suspended when its last attempt ended; `roost job resume` starts it again'

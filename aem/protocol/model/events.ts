@@ -79,8 +79,11 @@ export type JobEventPayload =
     }
   /** These nodes now have the job's folder, input files and secrets, or else `checkpoint`. Clients get `delayed` instead. */
   | { readonly type: 'kept'; readonly keepers: readonly PeerId[]; readonly checkpoint?: number }
-  /** The job is waiting for nodes. This ends the current attempt, if any. `warning` says that its work is lost. */
-  | { readonly type: 'queued'; readonly reason: string; readonly warning?: string }
+  /**
+   * The job is waiting for nodes. This ends the current attempt, if any. `warning` says that its work is lost.
+   * If the attempt was suspended, the job is held until it is resumed.
+   */
+  | { readonly type: 'queued'; readonly reason: string; readonly warning?: string; readonly suspendedBy?: string }
   /** Nodes were chosen and are asked to confirm. `nodes` is ordered by unit index. */
   | { readonly type: 'matched'; readonly attempt: number; readonly nodes: readonly PeerId[] }
   /** All nodes confirmed. With `leaseMs`, every unit except those in `unleased` runs under a lease. */
@@ -361,7 +364,7 @@ const jobEvent = shape.union({
     wraps: shape.optional(keyWraps),
   }),
   kept: shape.record({ ...base, keepers: keeperList, checkpoint: shape.optional(checkpointNumber) }),
-  queued: shape.record({ ...base, reason, warning }),
+  queued: shape.record({ ...base, reason, warning, suspendedBy: shape.optional(shape.peerId) }),
   matched: shape.record({ ...base, attempt: attemptNumber, nodes: shape.list(shape.peerId, NODES_MAX) }),
   placed: shape.record({
     ...base,

@@ -141,6 +141,7 @@ export {
   missedDependency,
   openConditions,
 } from './eligibility.ts'
+export { SUSPENDED_HOLD } from './event-text.ts'
 export { allocationEndOf, isHeldForCommand } from './held-units.ts'
 export { eventText, type EventFormat } from './event-text.ts'
 export { elementEventsIn, placedInRange, publicEvent } from './public-event.ts'

@@ -6,8 +6,6 @@ import type { Context, Workload } from '../workload.ts'
 interface Claim {
   readonly name: string
   readonly state: string
-  /** A suspension covers only one attempt. */
-  readonly attempt?: number
   readonly ticksCount: number
 }
 
@@ -18,8 +16,7 @@ export function states({ grid, history }: Context): Workload {
   const ends: Claim[] = []
   let current: { id: string; name: string; suspended?: Claim; isCancelled?: true } | undefined
 
-  const ticksOf = ({ name, attempt }: Pick<Claim, 'name' | 'attempt'>): number =>
-    marks.read(`${name}/`).filter((mark) => mark.attempt === (attempt ?? mark.attempt)).length
+  const ticksOf = ({ name }: Pick<Claim, 'name'>): number => marks.read(`${name}/`).length
   const claimOf = (about: Omit<Claim, 'ticksCount'>): Claim => ({ ...about, ticksCount: ticksOf(about) })
   const breachOf = (claim: Claim): string[] =>
     ticksOf(claim) > claim.ticksCount ? [`${claim.name} ran while it was ${claim.state}`] : []
@@ -38,12 +35,12 @@ export function states({ grid, history }: Context): Workload {
       broken.push(...breachOf(suspended))
       current = { id, name, isCancelled: true }
     }
-    const { state, attempt, endedAtMs } = await admin.call('GET', `/jobs/${id}`)
+    const { state, endedAtMs } = await admin.call('GET', `/jobs/${id}`)
     if (endedAtMs) {
       ends.push(claimOf({ name, state }))
       current = undefined
     } else if (suspended ?? isCancelled) await admin.call('POST', `/jobs/${id}/cancel`, {})
-    else if (state === 'suspended') job.suspended = claimOf({ name, state, attempt })
+    else if (state === 'suspended' || state === 'held') job.suspended = claimOf({ name, state })
     else if (state === 'running') await admin.call('POST', `/jobs/${id}/suspend`, {})
   }
 

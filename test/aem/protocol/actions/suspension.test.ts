@@ -47,12 +47,49 @@ test('a suspended job can be cancelled', async () => {
   expect([...grid.machines.values()].flatMap(({ running }) => running)).toEqual([])
 })
 
-test('a suspended job is restarted and runs if it loses a node', async () => {
+test('a suspended job that loses a node does not run until it is resumed', async () => {
   const { grid, home: origin, id, nodes } = await runningGang(5)
   grid.sign('suspend', id, origin)
   expect(await grid.sim.until(() => grid.view(id)?.state === 'suspended', 5_000)).toBe(true)
   grid.crash(nodes.find((node) => node !== origin)!)
-  expect(await grid.sim.until(() => grid.view(id)?.attempt === 2, 300_000)).toBe(true)
+  await grid.sim.run(600_000)
+  expect(grid.view(id)).toMatchObject({ attempt: 1, state: 'held', reason: expect.stringContaining('job resume') })
+  grid.sign('resume', id, origin)
+  expect(await grid.sim.until(() => grid.view(id)?.state === 'done', 300_000)).toBe(true)
+})
+
+test.each([
+  ['a suspension that its node never confirmed holds the next attempt', false, 'held'],
+  ['a job that is resumed while its attempt is ending runs again', true, 'done'],
+])('%s', async (_, isResumed, state) => {
+  const { grid, home: origin, id, nodes } = await runningGang(5)
+  for (const machine of grid.machines.values()) machine.diskFaultShare = 0
+  grid.crash(nodes.find((node) => node !== origin)!)
+  for (const action of ['suspend', 'requeue'] as const) {
+    grid.sign(action, id, origin)
+    await grid.sim.run(1_000)
+  }
+  expect(grid.view(id)?.retrying).toBeDefined()
+  if (isResumed) grid.sign('resume', id, origin)
+  await grid.sim.run(600_000)
+  expect(grid.view(id)?.state).toBe(state)
+})
+
+test('a suspended element stays held through a restart of its controller, until the array is resumed', async () => {
+  const grid = new JobGrid({ seed: 4, machineCount: 3, cores: 1 })
+  await grid.sim.run(100)
+  const origin = grid.ids[0]!
+  const id = grid.submit(origin, { run: 'exit 0 after 60000', array: '1-2' })
+  await grid.sim.run(10_000)
+  for (const action of ['suspend', 'requeue'] as const) {
+    grid.sign(action, `${id}_2`, origin)
+    await grid.sim.run(15_000)
+  }
+  grid.crash(origin)
+  grid.restart(origin)
+  await grid.sim.run(600_000)
+  expect(groupsOf(grid.view(id)!.array!)).toContainEqual(expect.objectContaining({ state: 'queued', indexes: '2' }))
+  grid.sign('resume', id, origin)
   expect(await grid.sim.until(() => grid.view(id)?.state === 'done', 300_000)).toBe(true)
 })
 
