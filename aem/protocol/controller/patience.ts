@@ -101,7 +101,7 @@ export function describeWait({ id, description }: JobView, name: string, sinceMs
     const canRequeue = !isRunning && description.retries.nodeLoss > 0 && !description.interactive?.input
     return [
       isRunning
-        ? `the job may keep running there until ${at(frozenMs)}`
+        ? `the job is frozen there by ${at(frozenMs)} at the latest`
         : `the job stays frozen there until ${at(loseAfterMs)} at most`,
       moveAfterMs < loseAfterMs && `it moves from ${at(moveAfterMs)} if another node can take it`,
       canRequeue

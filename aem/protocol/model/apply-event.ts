@@ -368,8 +368,10 @@ function reasonOfStop(reason: string, silences: JobView['silences'] = []): strin
   if (!silence) return reason
   // The first clause names the node.
   const [waiting] = silence.reason.split(';')
-  const until = silence.frozenAtMs === undefined ? 'it returns' : utcText(silence.frozenAtMs)
-  return shorten(`${reason}; ${waiting}, where the job may be running until ${until}`)
+  const { frozenAtMs } = silence
+  const bound =
+    frozenAtMs === undefined ? 'may be running until it returns' : `is frozen by ${utcText(frozenAtMs)} at the latest`
+  return shorten(`${reason}; ${waiting}, where the job ${bound}`)
 }
 
 function progressOf({ reserved, growth, silences }: JobView, units: readonly UnitView[]): string {

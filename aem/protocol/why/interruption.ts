@@ -50,9 +50,6 @@ interface Finding extends Interrupted {
 
 const SOURCES = ['worker', 'log', 'membership', 'attributes'] as const
 
-/** The clause of a logged reason that names the end of a lease. That is only a bound, and the log does not age. */
-const LEASE_CLAUSE = /the job may (?:keep running there|be running) until (\d[^;]*)/
-
 /** Explains why a job's running units make no progress, or cannot be seen to. The best evidence decides. */
 export function findInterruption(job: ObservedJob, observer: Observer): Interrupted | undefined {
   const rankOf = ({ source, interruption }: Finding): number =>
@@ -61,11 +58,7 @@ export function findInterruption(job: ObservedJob, observer: Observer): Interrup
   const [first] = findings.toSorted((one, other) => rankOf(one) - rankOf(other))
   if (!first) return undefined
   const { interruption, source, reason } = first
-  if (source === 'log') {
-    const mayRun = findings.some((finding) => finding.interruption === 'out-of-contact')
-    const clause = mayRun ? 'the job freezes by $1 at the latest, if it has not already' : 'the job is frozen'
-    return { interruption, reason: job.reason.replace(LEASE_CLAUSE, clause) }
-  }
+  if (source === 'log') return { interruption, reason: job.reason }
   const hasRequest = (job.cancelling ?? job.retrying ?? job.suspending) !== undefined
   return { interruption, reason: source === 'membership' && hasRequest ? `${job.reason}; ${reason}` : reason }
 }

@@ -67,7 +67,7 @@ test.each([1, 2])(
   async (nodes) => {
     const { grid, id, process, view, wait, finish } = await silence({ machineCount: 4, job: { nodes } })
     await wait(5)
-    expect(view().reason).toMatch(new RegExp(`^waiting for .* may keep running there until .* it moves from .*${id}`))
+    expect(view().reason).toMatch(new RegExp(`^waiting for .* is frozen there by .* it moves from .*${id}`))
     grid.heal()
     await wait(1)
     expect(view().reason).toContain(`${nodes} running`)
@@ -177,7 +177,7 @@ test('a cancelled job ends, and the next singleton starts, only when its lease h
   grid.sign('cancel', id, origin)
   await wait(5)
   expect([stateText(view()), isFrozen(process), grid.view(next)!.state]).toEqual(['cancelling', false, 'queued'])
-  expect(view().reason).toMatch(/^being cancelled: .* where the job may be running until /)
+  expect(view().reason).toMatch(/^being cancelled: .* where the job (is frozen by|may be running until) /)
   await wait(6)
   expect([view().state, isFrozen(process), grid.view(next)!.state]).toEqual(['cancelled', true, 'done'])
   const successor = [...grid.machines.values()].flatMap(({ started }) => started).find((one) => one !== process)!
@@ -227,7 +227,7 @@ test.each(['requeue', 'removal'] as const)('%s moves a job as soon as its lease 
   else grid.sign(action, id, origin)
   await wait(8)
   expect(view()).toMatchObject({ attempt: 1, units: [{ state: 'running' }] })
-  if (action === 'requeue') expect(view().reason).toMatch(/^restarting: .*; waiting for .* may be running until 2/)
+  if (action === 'requeue') expect(view().reason).toMatch(/^restarting: .*; waiting for .* is frozen by 2/)
   await wait(1.5)
   expect(view()).toMatchObject(action === 'removal' ? { state: 'queued' } : { state: 'running', attempt: 2 })
 })

@@ -43,14 +43,13 @@ test('a unit on a machine that its owner has paused is suspended', () => {
   expect(shown({}, { nodeOf: () => ({ ...SERVER, attributes }) })).toBe('suspended')
 })
 
-test('the end of a lease is shown as a bound, and not at all once it has passed', () => {
+test('the end of a lease is logged as a bound, which stays true after it has passed', () => {
   const view = { id: 'job', description: readDescription({ run: 'true' }) } as JobView
   const reason = describeWait(view, 'server', 0, { type: 'running', frozenMs: 60_000 })
+  expect(reason).toMatch(/; the job is frozen there by 1970-01-01.00:01.* at the latest;/)
   const job = { owner: 'ann', reason, units: [UNIT], silences: [{ unit: 0, frozenAtMs: 60_000 }] }
-  const planAt = (wallMs: number): string | undefined =>
-    findInterruption(job, { wallMs, nodeOf: () => SERVER, isFrozen: () => false })?.reason.split('; ')[1]
-  expect(planAt(59_999)).toMatch(/^the job freezes by 1970-01-01.00:01.* at the latest, if it has not already$/)
-  expect(planAt(60_000)).toBe('the job is frozen')
+  const found = findInterruption(job, { wallMs: 60_000, nodeOf: () => SERVER, isFrozen: () => false })
+  expect(found).toEqual({ interruption: 'frozen', reason })
 })
 
 test('each unit has its own interruption', () => {
