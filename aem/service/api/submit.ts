@@ -1,4 +1,3 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import type { GridFiles } from '../../../overlay/contract/index.ts'
 import { asRoostError, BoundedSet, RoostError, type Audit, type PeerId } from '../../../overlay/index.ts'
 import {
@@ -15,7 +14,7 @@ import {
   type SealCipher,
 } from '../../protocol/index.ts'
 import { boundedJson, encodeStatement, JOB_BYTES_MAX, openSent, readForm, type Submitted } from '../http/index.ts'
-import { indicatesLeaderChange, LEADER_RETRY_MS, LEADER_WAIT_MS_MAX } from '../peers/index.ts'
+import { repeatAtNextLeader } from '../peers/index.ts'
 import type { ApiDependencies, ApiRequest } from './context.ts'
 import { ExpiryReminders } from './expiring-results.ts'
 import { expiryWarning } from './expiry.ts'
@@ -102,9 +101,8 @@ export class SubmitApi {
     const interimTwin = async (): Promise<JobView | undefined> =>
       whole.key === undefined ? undefined : agent.keyedInterim(verified)
     const mayHaveKey = whole.key !== undefined && !isNewKey
-    const late = AbortSignal.timeout(LEADER_WAIT_MS_MAX)
     let keepers: readonly PeerId[] | undefined
-    for (;;) {
+    const attempt = async (): Promise<Submitted> => {
       const wasOffered = this.#offered.has(jobId)
       try {
         // Only the log's leader can tell whether it has a key, a singleton's predecessor, or this job from an earlier try.
@@ -131,11 +129,10 @@ export class SubmitApi {
         return compared(await this.#forward(leader, shared, keepers, signal))
       } catch (thrown) {
         if (asRoostError(thrown).certain && !wasOffered) this.#offered.delete(jobId)
-        // Retrying is safe because submission is idempotent.
-        if (late.aborted || signal.aborted || !indicatesLeaderChange(thrown)) throw thrown
-        await pause(LEADER_RETRY_MS, undefined, { signal })
+        throw thrown
       }
     }
+    return repeatAtNextLeader(attempt, { signal })
   }
 
   /** Sends a submission to the leader without its inputs, which the leader may not be allowed to read. */

@@ -1,26 +1,16 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import type { Host, SignedStatement } from '../../../overlay/contract/index.ts'
-import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
+import { RoostError, type Plain } from '../../../overlay/index.ts'
 import { isSha256, SEND_FOLDER_ACTION } from '../../data/folders/index.ts'
 import { readDescription, type JobAgent, type SealCipher, type UnitOrder } from '../../protocol/index.ts'
 import { readChunkMessage, sendSnapshot, type FolderService } from '../folders/index.ts'
-import type { ControllerClient } from '../peers/index.ts'
+import { repeatAtNextLeader, type ControllerClient } from '../peers/index.ts'
 import { bodyOf, decodeStatement, encodeStatement, readForm } from '../http/index.ts'
 import { sealChild } from './child-request.ts'
 
 /** How long a request waits for a controller. Workflow engines give up on a job at the first error. */
 const CONTROLLER_WAIT_MS = 120_000
-const RETRY_MS = 500
+const WATCH_MS = 500
 const BODY_BYTES_MAX = 8 * 1024 * 1024
-const RETRYABLE_CODES: ReadonlySet<string> = new Set([
-  'CONTROLLER_SUPERSEDED',
-  'GROUP_UNREACHABLE',
-  'PEER_UNREACHABLE',
-  'CONNECTION_LOST',
-  'CALL_TIMEOUT',
-  'CANCELLED',
-  'BUSY',
-])
 /** The headers that travel between a unit and its controller. */
 const HEADERS = ['content-type', 'accept', 'last-event-id']
 
@@ -101,13 +91,13 @@ export class ParentSocket {
     const sent = { method: 'POST', headers: relayedHeaders(request), body: await readBody(request) }
     const form = isSubmission ? await readForm(new Request('http://roost', sent)) : undefined
     const init = form ? { method: 'POST', body: await sealChild(form, order, this.#dependencies) } : sent
-    for (let untilMs: number | undefined; ;) {
+    const attempt = async (): Promise<Response> => {
       const controller = agent.controllerFor(order)
       // A controller that has fallen asleep neither answers nor closes the connection.
       const replaced = new AbortController()
       const watch = setInterval(() => {
         if (agent.controllerFor(order) !== controller) replaced.abort()
-      }, RETRY_MS)
+      }, WATCH_MS)
       let following: Promise<void> | undefined
       try {
         const signal = AbortSignal.any([request.signal, replaced.signal])
@@ -124,16 +114,15 @@ export class ParentSocket {
         const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
         following = bodyOf(response).pipeTo(writable, { signal })
         return new Response(readable, head)
-      } catch (thrown) {
-        // The time counts from the first failure, because sending a folder can take much longer.
-        untilMs ??= performance.now() + CONTROLLER_WAIT_MS
-        const isRetryable = RETRYABLE_CODES.has(asRoostError(thrown).code)
-        if (!isRetryable || request.signal.aborted || performance.now() > untilMs) throw thrown
       } finally {
         void Promise.allSettled([following]).then(() => clearInterval(watch))
       }
-      await pause(RETRY_MS, undefined, { ref: false })
     }
+    return repeatAtNextLeader(attempt, {
+      signal: request.signal,
+      waitMs: CONTROLLER_WAIT_MS,
+      alsoCodes: ['GROUP_UNREACHABLE', 'BUSY'],
+    })
   }
 }
 
