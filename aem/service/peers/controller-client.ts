@@ -52,7 +52,8 @@ const ERROR_BYTES_MAX = 65_536
 /** Timeout for fetching a log, so that a stalled controller does not block watchers forever. */
 const LOG_TIMEOUT_MS = 15_000
 
-type Reach = Pick<Host, 'self' | 'isClient' | 'nodes' | 'grid' | 'directory' | 'peerFetch' | 'groups'>
+type Reach = Pick<Host, 'self' | 'isClient' | 'nodes' | 'grid' | 'directory' | 'peerFetch' | 'groups'> &
+  Pick<GridView, 'trust'>
 
 /** Locates the controllers of jobs and sends requests to them. */
 export class ControllerClient {
@@ -309,9 +310,14 @@ export class ControllerClient {
 
   /** Returns all cells as of the last census. */
   #view(): GridView {
-    const { self, groups, grid, nodes } = this.#host
+    const { self, groups, grid, nodes, trust } = this.#host
     const known = new Map(grid.known().map((node) => [node.id, node]))
-    return { self, groups, nodes: { list: () => [...known.values()], get: (id) => known.get(id) ?? nodes.get(id) } }
+    return {
+      self,
+      groups,
+      trust,
+      nodes: { list: () => [...known.values()], get: (id) => known.get(id) ?? nodes.get(id) },
+    }
   }
 
   async #pointers(id: JobId): Promise<readonly PeerId[]> {

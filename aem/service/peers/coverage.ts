@@ -1,4 +1,4 @@
-import type { Groups, Nodes } from '../../../overlay/contract/index.ts'
+import type { Groups, Nodes, Trust } from '../../../overlay/contract/index.ts'
 import { asRoostError, isAway, isEphemeral, type PeerId } from '../../../overlay/index.ts'
 import { describeUnavailableLog, type JobLogStatus } from '../../protocol/index.ts'
 import type { JobList } from '../http/index.ts'
@@ -11,6 +11,7 @@ export interface GridView {
   readonly self: PeerId
   readonly nodes: Pick<Nodes, 'list' | 'get'>
   readonly groups?: Pick<Groups, 'recovery'>
+  readonly trust?: Pick<Trust, 'isNodeRemoved'> | undefined
 }
 
 /** Codes that mean an outage. A node that answers with an error, for example because it runs no jobs, is not one. */
@@ -27,10 +28,11 @@ export function unreachedNode(node: PeerId, thrown: unknown): UnreachedNode {
  * are normal in a grid, so the answer is degraded only if at least half are missing. Nodes that shut down cleanly or
  * are away are listed, but do not count towards that half.
  */
-export function nodeCoverage(failed: readonly UnreachedNode[], { nodes, groups }: GridView): Coverage {
+export function nodeCoverage(failed: readonly UnreachedNode[], { nodes, groups, trust }: GridView): Coverage {
+  const isMember = (node: PeerId): boolean => !trust?.isNodeRemoved?.(node)
   // An ephemeral node that is off has kept nothing.
-  const members = nodes.list().filter((node) => node.state === 'alive' || !isEphemeral(node))
-  const missing = new Map(failed.map((entry) => [entry.node, entry]))
+  const members = nodes.list().filter((node) => isMember(node.id) && (node.state === 'alive' || !isEphemeral(node)))
+  const missing = new Map(failed.filter(({ node }) => isMember(node)).map((entry) => [entry.node, entry]))
   for (const { id, name, state, attributes, protocol } of members)
     if (protocol !== undefined) missing.set(id, { node: id, name, reason: 'it has another version of roost' })
     else if (isAway({ state, attributes })) missing.set(id, { node: id, name, reason: 'it is away' })

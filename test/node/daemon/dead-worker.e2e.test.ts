@@ -100,6 +100,7 @@ test('node rm --force ends the wait for the only voter', { timeout: 300_000 }, a
   expect(stderr).not.toContain('roost recover')
   expect(await waiting).toMatchObject({ stdout: expect.stringContaining('cancelled') })
   expect(await home.run('wait', ...followers)).toMatchObject({ status: 0 })
+  for (const command of ['ps', 'top']) expect((await home.run(command)).stderr).not.toContain('n2')
 })
 
 test('rerun waits until the cancelled job has stopped', { timeout: 120_000 }, async () => {
