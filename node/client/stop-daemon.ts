@@ -9,16 +9,22 @@ const STOP_MS_MAX = 30_000
 
 const POLL_MS = 20
 
+interface StopReport {
+  readonly unavailable: readonly string[]
+  readonly stopWarnings: readonly string[]
+}
+
 /** Stops a daemon through `/shutdown` or `/leave`. Resolves with its last status once the process has exited. */
 export async function stopDaemon(
   fetch: Fetch,
   route: '/shutdown' | '/shutdown?handOver=true' | '/leave',
-): Promise<Status & { readonly unavailable: readonly string[] }> {
+): Promise<Status & StopReport> {
   const status = (await (await fetch('/status')).json()) as Status
   const identity = describeProcess(status.pid)
-  const { unavailable = [] } = (await (await fetch(route, { method: 'POST' })).json()) as { unavailable?: string[] }
+  const response = await fetch(route, { method: 'POST' })
+  const { unavailable = [], stopWarnings = [] } = (await response.json()) as Partial<StopReport>
   if (identity) await waitUntilGone(identity)
-  return { ...status, unavailable }
+  return { ...status, unavailable, stopWarnings }
 }
 
 /** Waits for a process to exit. Rejects with `TIMEOUT` after 30 s. */

@@ -320,14 +320,18 @@ export class DaemonCore implements Core {
     this.#parts.network.block(peers)
   }
 
-  async shutdown({ handsOver }: { readonly handsOver: boolean }): Promise<string[]> {
-    const { departure, reconnection, recovery, stop } = this.#parts
+  async shutdown({ handsOver }: { readonly handsOver: boolean }): ReturnType<Core['shutdown']> {
+    const { departure, plugins, reconnection, recovery, stop } = this.#parts
     const needed = await departure.handOver({ yields: handsOver })
     const reported = reconnection.others().length > 0 ? needed : []
     // An upgrade may have replaced the code that has not been loaded yet.
     const loaded = reported.length > 0 ? await recovery().catch(() => undefined) : undefined
+    const stopWarnings = plugins.service<Workload | undefined>('roost.workload')?.stopWarnings?.() ?? []
     stop('shutdown')
-    return loaded?.titlesOf(reported) ?? reported.map(({ kind, name }) => `${kind}.${name}`)
+    return {
+      unavailable: loaded?.titlesOf(reported) ?? reported.map(({ kind, name }) => `${kind}.${name}`),
+      stopWarnings,
+    }
   }
 
   leave(): void {

@@ -34,6 +34,8 @@ export interface Workload {
   unitsCount(): number
   /** Returns the ids of the local job logs that have nothing to do: their jobs have ended, and their node is down. */
   idleGroups?(): Promise<readonly string[]>
+  /** Describes what will not get done while this daemon is down. */
+  stopWarnings?(): string[]
   readonly evacuation?: Evacuation
 }
 

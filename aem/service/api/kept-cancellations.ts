@@ -52,6 +52,16 @@ export class KeptCancellations {
     }
   }
 
+  /** Says what is at risk while this daemon is down. */
+  warnings(): string[] {
+    const ids = [...this.#statements.keys()]
+    if (ids.length === 0) return []
+    const jobs = ids.length === 1 ? `job ${ids[0]}` : `${ids.length} jobs`
+    return [
+      `the cancellation of ${jobs} has not reached a controller; a machine that returns while this one is down may go on with the work`,
+    ]
+  }
+
   /** Offers each request to `send`, which returns false if its job still has no controller. */
   async deliver(
     send: (jobId: JobId, statement: Uint8Array) => Promise<boolean>,

@@ -65,6 +65,7 @@ function servicesOf(parts: Parts): NonNullable<RunningPlugin['services']> {
     'roost.workload': {
       unitsCount: () => agent.allocatedCount(),
       idleGroups: () => idleLogsOf(logGroups, host.nodes),
+      stopWarnings: () => parts.cancellations.warnings(),
       evacuation: evacuationOf(agent, launcher, results, savedFiles, parts.onlyCopies),
     } satisfies Workload,
     'roost.member-jobs': {

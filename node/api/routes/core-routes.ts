@@ -80,7 +80,7 @@ export interface Core {
   netLinks(node?: string): Promise<NetLink[]>
   netProbe(node: string, signal: AbortSignal): Promise<NetLink>
   /** Stops the daemon after the response has been sent. Returns what other machines cannot use until it is back. */
-  shutdown(options: { readonly handsOver: boolean }): Promise<string[]>
+  shutdown(options: { readonly handsOver: boolean }): Promise<{ unavailable: string[]; stopWarnings: string[] }>
   /** Stops the daemon and removes its grid membership, after the response has been sent. */
   leave(): void
 }
@@ -260,6 +260,7 @@ export const routes = {
           .array(z.string())
           .optional()
           .openapi({ description: 'The volumes and job logs that need this machine.' }),
+        stopWarnings: z.array(z.string()).optional(),
       }),
       'The daemon is stopping',
     ),
@@ -337,8 +338,8 @@ export function coreRoutes(core: Core) {
       context.json(await core.netConnect(context.req.valid('json').address), 200),
     )
     .openapi(routes.shutdown, async (context) => {
-      const unavailable = await core.shutdown({ handsOver: context.req.query('handOver') === 'true' })
-      return context.json({ stopping: true as const, unavailable }, 200)
+      const report = await core.shutdown({ handsOver: context.req.query('handOver') === 'true' })
+      return context.json({ stopping: true as const, ...report }, 200)
     })
     .openapi(routes.leave, (context) => {
       core.leave()

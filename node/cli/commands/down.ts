@@ -27,6 +27,7 @@ export async function down(session: Session, _operands: readonly string[], { han
         ? 'it is paused, so its jobs stay suspended, and keep their memory'
         : `its jobs go on without the daemon; to take the machine back, run \`${roost} up --detach\` and \`${roost} node pause\``,
     )
+  for (const warning of status.stopWarnings) session.output.progress(warning, 'warning')
   if (status.unavailable.length > 0)
     session.output.progress(
       `unavailable to other machines until it is back: ${status.unavailable.join(', ')}`,

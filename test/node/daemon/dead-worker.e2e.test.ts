@@ -1,15 +1,15 @@
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { afterEach, expect, test } from 'vitest'
 import { until, type Machine } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
 
 const machines: Machine[] = []
-afterAll(async () => {
-  for (const machine of machines) await machine.end()
+afterEach(async () => {
+  for (const machine of machines.splice(0)) await machine.end()
 })
 
-test('cancel and rerun work while the only other machine is down', { timeout: 300_000 }, async () => {
+test('cancel and rerun work while the only other machine is down', { timeout: 420_000 }, async () => {
   const [submitter, worker] = await gridOf(2, machines)
   const home = submitter!.machine
   const script = `[ "$ROOST_NODE" = ${submitter!.id} ] || exec sleep 600; echo again`
@@ -34,7 +34,7 @@ test('cancel and rerun work while the only other machine is down', { timeout: 30
   expect(await runsHere()).toBe(true)
   await home.json('cancel', local)
   await until('the job on n1 has stopped', async () => !(await runsHere()), 30_000)
-  await home.kill(submitter!.daemon, 'SIGKILL')
+  expect((await home.run('down')).stderr).toContain('the cancellation of 2 jobs has not reached a controller')
   await home.up()
   expect(await home.json('show', id)).toMatchObject({ status: 'cancelling, out of contact', isStale: true })
   expect(await home.run('rerun', id)).toMatchObject({ status: 0, stdout: 'again\n' })
@@ -113,4 +113,25 @@ test('rerun waits until the cancelled job has stopped', { timeout: 120_000 }, as
   const [first, second] = [await machine.json('show', id), await machine.json('show', again)]
   expect(second.submittedAtMs).toBeGreaterThanOrEqual(first.endedAtMs)
   await machine.json('cancel', again)
+})
+
+test('another replica delivers a cancellation while the submitter is off', { timeout: 300_000 }, async () => {
+  const [server, submitter, other] = await gridOf(3, machines)
+  await server!.machine.json('node', 'availability', 'always')
+  for (const { machine } of [submitter!, other!]) await machine.json('node', 'availability', 'sometimes')
+  const home = submitter!.machine
+  const { id } = await home.json('run', '--detach', '--where', 'Name == "n1"', 'sleep 600')
+  await until('the server controls the job', async () => {
+    const { state, copies, controlledBy } = await home.json('show', id)
+    return state === 'running' && copies === 3 && controlledBy === server!.id
+  })
+  await server!.machine.kill(server!.daemon, 'SIGKILL')
+  for (const { machine } of [submitter!, other!])
+    await until('the job has no controller', async () => (await machine.json('show', id)).isStale === true)
+  await home.json('cancel', id)
+  await until('n3 has the request', async () => (await other!.machine.json('show', id)).cancelling !== undefined)
+  await home.kill(submitter!.daemon, 'SIGKILL')
+  await server!.machine.up()
+  const isCancelled = async (): Promise<boolean> => (await other!.machine.json('show', id)).state === 'cancelled'
+  await until('the job is cancelled', isCancelled, 120_000)
 })
