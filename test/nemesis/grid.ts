@@ -98,6 +98,7 @@ export class Grid {
   }
 
   #isWhole(leader: Member, { voters, learners }: Replica): boolean {
+    if (this.members.length === 2) return voters.length + learners.length === 2
     if (!this.#shape.hasServer) return voters.length >= REPLICAS_COUNT
     return leader === this.admin && voters.length === 1 && learners.length >= REPLICAS_COUNT - 1
   }

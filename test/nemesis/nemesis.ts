@@ -142,7 +142,8 @@ export class Nemesis {
     const { fault, seconds, second, isHasty } = episode
     const victim = this.#grid.members[episode.victim]!
     const isServer = this.#options.plan.shape.hasServer && victim === this.#grid.admin
-    const mustServe = FAULTS[fault].isTolerated && !isHasty && !isServer
+    // Of two machines, either may have a group's only vote.
+    const mustServe = FAULTS[fault].isTolerated && !isHasty && !isServer && this.#grid.members.length > 2
     await (isHasty ? sleep(HASTY_MS) : this.#grid.settle())
     const cure = await this.#inject(episode)
     // The fault lasts until the others have been served, however slow the host is.

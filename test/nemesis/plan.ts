@@ -11,6 +11,7 @@ export const SHAPES: readonly Shape[] = [
   { name: 'three machines', machinesCount: 3 },
   { name: 'five machines', machinesCount: 5 },
   { name: 'a server and two desktops', machinesCount: 3, hasServer: true },
+  { name: 'two machines', machinesCount: 2 },
 ]
 
 /** The faults that can strike a second machine during another fault. */

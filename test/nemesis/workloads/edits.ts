@@ -51,7 +51,8 @@ export function edits({ grid, history }: Context): Workload {
       await insist(async () => {
         const report = await admin.sh(`${admin.command('--json', 'fs', 'health', VOLUME, '--now')} 2>/dev/null`)
         const [{ byCopies }] = JSON.parse(report).volumes
-        if (byCopies.slice(0, COPIES_COUNT).some(Boolean)) throw new Error(`chunks lack copies: ${report}`)
+        if (byCopies.slice(0, Math.min(COPIES_COUNT, grid.members.length)).some(Boolean))
+          throw new Error(`chunks lack copies: ${report}`)
       })
     },
     plant: () => admin.request('PUT', `${FILES}/edited-${admin.name}`, 'planted'),
