@@ -97,6 +97,7 @@ export class FileSystem {
   /** Saves old writes and renews leases. Call it about once a second. */
   tick(): void {
     this.#files.tick()
+    this.#descriptions.tick()
     this.#locks.tick()
     this.#directoryLocks.tick()
     this.#session.space.tick()

@@ -7,6 +7,7 @@ import { DatabaseGuards } from './database-guards.ts'
 import type { FileTable } from './file-table.ts'
 import type { LockTable } from './lock-table.ts'
 import type { OpenFile } from './open-file.ts'
+import { WritingReport } from './writing-report.ts'
 
 const { O_APPEND, O_DSYNC, O_RDONLY, O_TRUNC, O_WRONLY } = constants
 const ACCESS_MODE = 3
@@ -40,6 +41,7 @@ export class Descriptions {
   readonly #files: FileTable
   readonly #locks: LockTable
   readonly #guards: DatabaseGuards
+  readonly #writing: WritingReport
   readonly #open = new Map<number, Description>()
   #lastHandle = 0
 
@@ -49,6 +51,12 @@ export class Descriptions {
     this.#files = files
     this.#locks = locks
     this.#guards = new DatabaseGuards(session, files, locks)
+    this.#writing = new WritingReport(session)
+  }
+
+  /** Does the periodic work. Call it about once a second. */
+  tick(): void {
+    this.#writing.tick()
   }
 
   fileOf(handle: number): OpenFile {
@@ -109,6 +117,7 @@ export class Descriptions {
     const isMappable = isWritable && !isWriteOnly
     if (isMappable) file.mappableCount++
     if (isWritable) file.writersCount++
+    if (isWritable) this.#writing.note(file)
     if (isPositioned) file.positionedCount++
     const run = { from: 0, until: 0, prefetched: 0 }
     this.#open.set(++this.#lastHandle, {
@@ -231,7 +240,8 @@ export class Descriptions {
     }
     // A lock that cannot be released expires.
     if (file.lockHandles.size > 0) this.#locks.release(file, { description: handle }).catch(() => {})
-    void this.#files.release(file)
+    // The file counts as open until its last changes are saved.
+    void this.#files.release(file).then(() => isWritable && this.#writing.note(file))
   }
 
   #get(handle: number): Description {

@@ -18,6 +18,7 @@ const LEASE_CHANGES: ReadonlySet<MountChange['type']> = new Set([
   'lock',
   'unlock',
   'renew-locks',
+  'writing',
 ])
 const BUSY_MS = 100
 

@@ -69,6 +69,7 @@ import {
   removeEntry,
   removeVolume,
   renameEntry,
+  requireNoWriter,
   requireReplaceable,
   requireVersion,
   resolveConflict,
@@ -352,6 +353,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return purgeTrash(this.#state, command, by)
       case 'remove-version':
         requireVersion(this.tree, command.place, command.ifVersion, by)
+        if (command.ifClosed) requireNoWriter(this.#state, command.place, by)
         return removeEntry(this.#state, { ...command, type: 'remove' }, by, atMs)
       case 'put-key':
         return putKey(this.#state, command, by, { index, atMs })

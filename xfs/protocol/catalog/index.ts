@@ -127,6 +127,8 @@ export {
   DELEGATION_MS,
   MOUNT_CHANGES_COUNT_MAX,
   READ_LEASE_MS,
+  WRITING_COUNT_MAX,
+  WRITING_MS,
 } from './mount-sessions.ts'
 export { mountKeyOf, placesOf } from './handlers/index.ts'
 export { hash as objectHashShape } from './rows.ts'

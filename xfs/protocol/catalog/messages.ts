@@ -139,7 +139,14 @@ export const catalogCommand = shape.union({
   ...conflictCommands,
   ...archiveCommands,
   /** Like `remove`, but the path must lead to a file with this version, or for 0 to no file. */
-  'remove-version': shape.record({ ...by, place, isDirectory: shape.boolean, ifVersion: number }),
+  'remove-version': shape.record({
+    ...by,
+    place,
+    isDirectory: shape.boolean,
+    ifVersion: number,
+    /** Makes it fail while the file is open for writing. */
+    ifClosed: shape.optional(shape.boolean),
+  }),
   ...bucketCommands(shape.record({ map: shape.optional(number), ...attested })),
   /** Applies changes in order in one commit. Stops at the first failure and keeps the earlier changes. */
   batch: shape.record({ ...by, changes: shape.list(shape.union(treeCommands({})), BATCH_COUNT_MAX) }),

@@ -1,7 +1,7 @@
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
 import { located, PATH_CHARS_MAX, placed } from './message-parts.ts'
 import { ATTRIBUTE_NAME_CHARS_MAX, attributes, ATTRIBUTES_COUNT_MAX, TARGET_CHARS_MAX } from './rows.ts'
-import { MOUNT_CHANGES_COUNT_MAX, outcomes } from './mount-sessions.ts'
+import { MOUNT_CHANGES_COUNT_MAX, outcomes, WRITING_COUNT_MAX } from './mount-sessions.ts'
 
 /** The messages that mounts exchange with a catalog. See docs/design/storage.md. */
 
@@ -89,6 +89,8 @@ export const change = shape.union({
   /** Takes or renews a read lease; see read-leases.ts. Its outcome is 0 if none is available. */
   'lease-reads': shape.record({}),
   'return-reads': shape.record({}),
+  /** Reports all files that the mount has open for writing; see handlers/writers.ts. */
+  writing: shape.record({ inodes: shape.list(number, WRITING_COUNT_MAX) }),
   /** Does nothing, but like any change extends the session and its delegation. */
   renew: shape.record({}),
   unmount: shape.record({}),

@@ -10,6 +10,9 @@ export const DELEGATION_MS = 10_000
 export const READ_LEASE_MS = 2_000
 /** How long a silent mount keeps its allowance, in group time. */
 export const ALLOWANCE_MS = 30_000
+/** How long a mount's report of the files that it has open for writing counts, and how many it can name. */
+export const WRITING_MS = 60_000
+export const WRITING_COUNT_MAX = 2_048
 
 const number = shape.integer()
 
@@ -32,6 +35,7 @@ const reservation = shape.record(inodeRange)
 const delegation = shape.record({ ...inodeRange, untilMs: shape.real, isRecalled: shape.boolean })
 const allowance = shape.record({ bytes: number, untilMs: shape.real })
 const readLease = shape.record({ serial: number, untilMs: shape.real })
+const writing = shape.record({ by: number, inodes: shape.list(number, WRITING_COUNT_MAX), untilMs: shape.real })
 const turn = shape.record({ mount: shape.text(256), untilMs: shape.real })
 
 /** What a catalog remembers about mounts. The key of a mount is `node/member/number`. */
@@ -49,6 +53,8 @@ export class MountRows {
   readonly turns = new SortedTable<ShapeOf<typeof turn>>(turn)
   /** It is not among `tables`, because a snapshot numbers its tables in the order in which they were added. */
   readonly readLeases = new SortedTable<ShapeOf<typeof readLease>>(readLease)
+  /** The files that each mount has open for writing. It is not among `tables` either. */
+  readonly writers = new SortedTable<ShapeOf<typeof writing>>(writing)
 
   get allowancesBytes(): number {
     return [...this.allowances.entriesFrom('')].reduce((sum, [, { bytes }]) => sum + bytes, 0)

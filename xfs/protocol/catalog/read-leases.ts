@@ -44,6 +44,7 @@ const INVISIBLE: ReadonlySet<CatalogCommand['type'] | MountChange['type']> = new
   'unlock',
   'unmount',
   'vouch',
+  'writing',
 ] as const)
 
 /** Enforces read leases on the leader. None of its state is replicated. */

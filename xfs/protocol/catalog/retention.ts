@@ -11,6 +11,9 @@ export type RetentionCommand = Extract<
   { readonly type: 'pin' | 'unpin' | 'set-lifetime' | 'reserve' | 'unreserve' }
 >
 
+/** How soon the expiry of a file that is open for writing is tried again. */
+const WRITTEN_DELAY_MS = 10_000
+
 type Named = Pick<ResolvedPath, 'directory' | 'name'>
 
 /**
@@ -87,9 +90,14 @@ export class Retention {
 
   /**
    * Expires up to `countMax` pins and names each, and returns false if more may remain. The expiry of a pinned file is
-   * postponed until its pins end.
+   * postponed until its pins end, and that of a file among `written` for a while.
    */
-  sweep(atMs: number, countMax: number, remove: (resolved: ExistingPath) => void): boolean {
+  sweep(
+    atMs: number,
+    countMax: number,
+    written: ReadonlySet<number>,
+    remove: (resolved: ExistingPath) => void,
+  ): boolean {
     this.quota.sweep(atMs)
     const pinsCount = this.#rows.pins.takeEnded(atMs, countMax).length
     const keys = this.#rows.lifetimes.takeEnded(atMs, countMax)
@@ -102,11 +110,11 @@ export class Retention {
         path: name,
       }
       const pins = this.pins.of(resolved.inode, atMs)
-      if (pins.length === 0) {
+      if (pins.length === 0 && !written.has(resolved.inode)) {
         remove(resolved)
         continue
       }
-      this.setEnd(resolved, Math.max(...pins.map(({ untilMs }) => untilMs)))
+      this.setEnd(resolved, pins.length > 0 ? Math.max(...pins.map(({ untilMs }) => untilMs)) : atMs + WRITTEN_DELAY_MS)
       this.#rows.overdue.set(key, Math.floor(atMs))
     }
     return Math.max(pinsCount, keys.length) < countMax

@@ -330,7 +330,7 @@ export class Rows {
   readonly parts = new SortedTable<Part>(partShape)
   readonly mounts = new MountRows()
   readonly history = new HistoryRows<Inode>(inodeShape)
-  /** The names in `lifetimes` whose deletion waits for a pin, with the time at which they were found expired. */
+  /** The names in `lifetimes` whose deletion waits for a pin or a writer, with the time at which they were found expired. */
   readonly overdue = new SortedTable<number>(number)
   /** When the catalog was dissolved, in a single row with the empty key. */
   readonly dissolved = new SortedTable<number>(number)
@@ -361,6 +361,7 @@ export class Rows {
       this.mounts.readLeases,
       this.archived,
       this.conflicts,
+      this.mounts.writers,
     ]
   }
 

@@ -96,6 +96,7 @@ const ACTIONS: Readonly<
   revoke: 'fs.configure',
   create: 'fs.write',
   delegate: 'fs.write',
+  writing: 'fs.write',
   'take-space': 'fs.write',
   'return-space': undefined,
   'lease-reads': 'fs.read',

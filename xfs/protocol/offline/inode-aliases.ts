@@ -138,6 +138,8 @@ export class InodeAliases {
         return { ...change, from: this.#place(change.from), to: this.#place(change.to), ...this.#kept(change) }
       case 'remove':
         return { ...change, place: this.#place(change.place), ...this.#kept(change) }
+      case 'writing':
+        return { ...change, inodes: change.inodes.map((inode) => this.#actual(inode)) }
       case 'drop':
       case 'unlock':
       case 'renew-locks':

@@ -233,7 +233,7 @@ const REFUSALS = {
     new RoostError('EPERM', `${path} is in a snapshot, so only the volume's owner can free it`),
   pinned: (path: string) => new RoostError('EBUSY', `${path} is pinned, so it stays on disk`),
   locked: (path: string) =>
-    new RoostError('EBUSY', `${path} is locked or belongs to an open database, so it stays on disk`, {
+    new RoostError('EBUSY', `${path} is open for writing, locked or part of an open database, so it stays on disk`, {
       hint: 'close the program that uses it, and run the command again',
     }),
 }

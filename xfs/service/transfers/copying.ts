@@ -1,5 +1,6 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { Failures, TreeCopy, type FileCopier, type TreeEntry } from '../../copy/index.ts'
+import { MovedTree } from './moved-tree.ts'
 import { createdEntry, SiteTree, UNKNOWN } from './site-tree.ts'
 import { requireOrdinary, VolumeSite, WebSite, type Site } from './sites/index.ts'
 
@@ -25,7 +26,7 @@ export interface Progress {
 
 export interface CopyOptions {
   readonly isRecursive: boolean
-  /** Removes each source file once it is copied, and finally the directories that have become empty. */
+  /** Removes each source file once it is copied, unless it has changed, and finally the directories that have become empty. */
   readonly isMove: boolean
   /** Between volumes, also copies owners, groups, attributes and ACLs. A move always does. */
   readonly isArchive?: boolean
@@ -44,7 +45,7 @@ export interface CopyOptions {
 /** Copies a file or a directory tree. Each file is written atomically. Entries that fail are reported at the end. */
 export async function copy(from: Endpoint, to: Endpoint, options: CopyOptions): Promise<void> {
   const { signal, progress, isRecursive, isMove, isArchive = false, isResumed = false, isForced } = options
-  const trees = { from: new SiteTree(from.site, signal), to: new SiteTree(to.site, signal) }
+  const trees = { from: new (isMove ? MovedTree : SiteTree)(from.site, signal), to: new SiteTree(to.site, signal) }
   // Moving a link moves the link itself, and must not empty its target.
   const source = await trees.from.find(from.path, { isLink: isMove })
   if (!source) throw new RoostError('ENOENT', `${from.displayName} does not exist`)
@@ -99,6 +100,7 @@ function siteCopier(
     concurrency: to.site.concurrency,
     async inspect(source) {
       signal.throwIfAborted()
+      if (from instanceof MovedTree && source.type !== 'directory') await from.remember(source)
       const isLink = source.type === 'link'
       const extended = !(from.site instanceof VolumeSite && to.site instanceof VolumeSite)
         ? undefined

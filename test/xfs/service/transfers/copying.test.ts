@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, fstatSync, readdirSync, statSync } from 'node:fs'
+import { appendFileSync, existsSync, fstatSync, readdirSync, statSync } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { expect, test, vi } from 'vitest'
@@ -52,6 +52,16 @@ test('a move continues after failed entries, names them, and keeps only them', a
   expect(readTree(join(home, 'from'))).toEqual({ a: { b: { one: '' } }, two: '' })
   await move(home, { isForced: true })
   expect(readTree(home)).toEqual({ to: { a: { b: { one: '' } }, two: '', z: { fine: '' } } })
+})
+
+test('a move keeps a source that is written to while it is copied, under all its names', async () => {
+  const home = prepare('mkdir from; printf first >from/log; ln from/log from/other')
+  const bytes = vi.fn().mockImplementationOnce(() => appendFileSync(join(home, 'from/log'), ' second'))
+  await expect(move(home, { progress: { ...progress, bytes } })).rejects.toMatchObject({
+    code: 'ESTALE',
+    message: expect.stringContaining('from/log changed while it was copied'),
+  })
+  expect(readTree(join(home, 'from'))).toEqual({ log: 'first second', other: 'first second' })
 })
 
 test('a copy moves aside the journal of a database that it replaces, and reports that', async () => {

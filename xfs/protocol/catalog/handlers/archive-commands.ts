@@ -6,6 +6,7 @@ import { BLOCK_EXTENTS_COUNT } from '../rows.ts'
 import { findReferringSnapshot } from '../snapshots.ts'
 import { verifyExtents } from './content-commands.ts'
 import type { CatalogState, CommandOf } from './state.ts'
+import { filesBeingWritten } from './writers.ts'
 
 /**
  * Archive storage keeps a map's objects outside the grid. A *freed* map keeps its hashes and sizes and loses only its
@@ -23,6 +24,7 @@ export function archiveFiles(
 ): CatalogReply {
   const { maps, rows, retention } = state
   const { tree } = state.selectTree(place)
+  const written = filesBeingWritten(state)
   const outcomes = files.map(({ inode, map, ...copy }): Outcome => {
     if (!tree.has(inode) || tree.inode(inode).map !== map) return 'changed'
     if (!tree.owns(inode, by)) return 'foreign'
@@ -39,16 +41,22 @@ export function archiveFiles(
     if (!frees) return 'done'
     if (isProtected) return 'snapshot'
     if (retention.pins.isOnMap(map, state.atMs)) return 'pinned'
-    if (!wasFreed && isInUse(state, inode, map)) return 'locked'
+    if (!wasFreed && isInUse(state, inode, map, written)) return 'locked'
     maps.free(map)
     return 'done'
   })
   return { type: 'archived', outcomes }
 }
 
-/** Reports whether a live file with this map is locked, or is the journal of a locked SQLite database. */
-function isInUse({ tree, locks, atMs }: CatalogState, inode: number, map: number): boolean {
+/** Reports whether a live file with this map is open for writing or locked, or is the journal of a locked SQLite database. */
+function isInUse(
+  { tree, locks, atMs }: CatalogState,
+  inode: number,
+  map: number,
+  written: ReadonlySet<number>,
+): boolean {
   if (!tree.has(inode) || tree.inode(inode).map !== map) return false
+  if (written.has(inode)) return true
   const databases = tree.namesOf(inode).map(({ directory, name }) => {
     const database = JOURNAL.exec(name)?.[1]
     return database === undefined ? undefined : tree.entry(directory, database)

@@ -23,6 +23,7 @@ import { leaseReads, renewAllowance, requireTurn, takeSpace } from './mount-leas
 import { requireMountedVolume, statOf } from './mount-queries.ts'
 import type { CatalogState, CommandOf } from './state.ts'
 import { createInode, deleteInode, linkEntry, removeEntry, renameEntry } from './tree-commands.ts'
+import { reportWriting } from './writers.ts'
 
 /** Applies the changes that programs make through a mount. */
 
@@ -180,6 +181,9 @@ function applyChange(state: CatalogState, change: MountChange, origin: Origin): 
     case 'renew-locks':
       state.locks.renew(lockHolderOf(state, change, by, context.peer), state.atMs)
       break
+    case 'writing':
+      reportWriting(state, mount, by, change.inodes)
+      break
     case 'drop':
       dropOrphan(state, mount, change.inode)
       break
@@ -301,7 +305,7 @@ function dropOrphan(state: CatalogState, mount: string, inode: number): void {
 }
 
 function endSession(state: CatalogState, mount: string): void {
-  const { sessions, expiries, orphans, readLeases } = state.rows.mounts
+  const { sessions, expiries, orphans, readLeases, writers } = state.rows.mounts
   for (;;) {
     const [key, inode = 0] = orphans.entriesFrom(`${mount}/`).next().value ?? []
     if (!key?.startsWith(`${mount}/`)) break
@@ -309,6 +313,7 @@ function endSession(state: CatalogState, mount: string): void {
   }
   undelegate(state, mount)
   readLeases.delete(mount)
+  writers.delete(mount)
   sessions.delete(mount)
   expiries.set(mount, undefined)
 }

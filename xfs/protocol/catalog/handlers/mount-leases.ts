@@ -14,7 +14,7 @@ const SPARE_SHARE = 0.125
 const TURN = { msMin: 10_000, msMax: 120_000, bytesPerMs: 2_000 } as const
 
 export function expireMountLeases({ rows: { mounts }, atMs }: CatalogState): void {
-  for (const leases of [mounts.delegations, mounts.allowances, mounts.turns, mounts.readLeases]) {
+  for (const leases of [mounts.delegations, mounts.allowances, mounts.turns, mounts.readLeases, mounts.writers]) {
     if (leases.size === 0) continue
     for (const [key, { untilMs }] of [...leases.entriesFrom('')]) if (untilMs <= atMs) leases.delete(key)
   }

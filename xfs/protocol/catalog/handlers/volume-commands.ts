@@ -10,6 +10,7 @@ import { unlink } from './tree-commands.ts'
 import { sweepMultiparts } from './multipart-commands.ts'
 import { entryReply } from './replies.ts'
 import type { CatalogState, CommandOf, Moment } from './state.ts'
+import { filesBeingWritten } from './writers.ts'
 import { majorityOf } from '../policy.ts'
 
 /** Commands that apply to a volume as a whole. */
@@ -46,7 +47,7 @@ export function createVolume(
 
 export function collectGarbage(state: CatalogState, moment: Moment): CatalogReply {
   expireMounts(state)
-  const hasEnded = state.retention.sweep(moment.groupMs, COLLECTED_COUNT_MAX, (resolved) =>
+  const hasEnded = state.retention.sweep(moment.groupMs, COLLECTED_COUNT_MAX, filesBeingWritten(state), (resolved) =>
     unlink(state, resolved, moment, 'expired'),
   )
   const keptMs = state.requireVolume().trashMs ?? 0

@@ -130,7 +130,7 @@ function toSiteEntry(found: Stats): SiteEntry {
   const entry = { mode: found.mode & 0o777, modifiedMs: Math.max(0, Math.floor(found.mtimeMs)) }
   // A rounded inode number could make two files look like one.
   const links = Number.isSafeInteger(found.ino) && { inode: `${found.dev}:${found.ino}`, linksCount: found.nlink }
-  if (found.isFile()) return { type: 'file', ...entry, ...links }
+  if (found.isFile()) return { type: 'file', sizeBytes: found.size, ...entry, ...links }
   if (found.isDirectory()) return { type: 'directory', ...entry }
   return { type: found.isSymbolicLink() ? 'link' : 'special', ...entry }
 }

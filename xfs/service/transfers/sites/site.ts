@@ -13,6 +13,7 @@ export interface SiteEntry {
   readonly members?: Record<string, number> | undefined
   readonly defaults?: { readonly mode: number; readonly members: Record<string, number> } | undefined
   readonly modifiedMs?: number | undefined
+  readonly sizeBytes?: number | undefined
   /** Equal for all hard links to a file, if the site reveals them. */
   readonly inode?: number | string
   readonly linksCount?: number
@@ -59,8 +60,8 @@ export interface Site {
   makeLink(path: string, target: string): Promise<void>
   /** Renames an entry, replacing anything at `to` except a directory. */
   rename(from: string, to: string): Promise<void>
-  /** Removes a file, a link or an empty directory. */
-  remove(path: string, type: SiteEntry['type']): Promise<void>
+  /** Removes a file, a link or an empty directory. With `ifVersion`, a volume requires the file to be unchanged and closed. */
+  remove(path: string, type: SiteEntry['type'], ifVersion?: number): Promise<void>
   /** Reports whether the site is a volume whose files are immutable. */
   isSealed?(): Promise<boolean>
   makeHardLink?(existing: string, path: string): Promise<void>

@@ -167,7 +167,21 @@ export class VolumeSite implements Site {
     return (await this.#files.volume(this.volume)).consistency === 'sealed'
   }
 
-  async remove(path: string, type: SiteEntry['type']): Promise<void> {
+  async remove(path: string, type: SiteEntry['type'], ifVersion?: number): Promise<void> {
+    if (ifVersion !== undefined)
+      try {
+        const condition = { ifVersion, ifClosed: true }
+        await this.#session.execute('done', {
+          type: 'remove-version',
+          place: { path },
+          isDirectory: false,
+          ...condition,
+        })
+        return
+      } catch (thrown) {
+        // A branch takes no conditions, but its merge keeps a file that others have changed.
+        if (asRoostError(thrown).code !== 'VOLUME_OFFLINE') throw thrown
+      }
     await this.#files.change(this.volume, { type: 'remove', path, isDirectory: type === 'directory' }, this.#member)
   }
 

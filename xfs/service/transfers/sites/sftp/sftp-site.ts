@@ -138,11 +138,11 @@ function toRemotePath(path: string): string {
   return path.replace(/^\/~(\/|$)/, './')
 }
 
-function toSiteEntry({ permissions, modifiedMs }: Attributes): SiteEntry {
+function toSiteEntry({ permissions, modifiedMs, sizeBytes }: Attributes): SiteEntry {
   const mode = permissions & 0o777
   switch (permissions & 0o170000) {
     case 0o100000:
-      return { type: 'file', mode, modifiedMs }
+      return { type: 'file', mode, modifiedMs, sizeBytes }
     case 0o040000:
       return { type: 'directory', mode, modifiedMs }
     case 0o120000:
