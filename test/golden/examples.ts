@@ -41,6 +41,7 @@ import {
 import { bucketProtocols } from './bucket-examples.ts'
 import { fleetProtocols } from './fleet-examples.ts'
 import { instanceProtocols } from './instance-examples.ts'
+import { removalProtocols } from './removal-examples.ts'
 import { archiveProtocols } from './archive-examples.ts'
 import { historyProtocols } from './history-examples.ts'
 import { alertProtocols } from './alert-examples.ts'
@@ -607,12 +608,17 @@ type LaterCommand =
   | 'put-part'
   | 'recall'
   | 'remove-version'
+  | 'trash-volume'
+  | 'restore-volume'
+  | 'tidy-volumes'
+  | 'release-volume'
   | 'set-goal'
   | 'set-heir'
   | 'start-multipart'
   | 'undelete'
   | 'dissolve'
 type LaterQuery =
+  | 'trashed-volumes'
   | 'changes'
   | 'conflict-count'
   | 'conflicts'
@@ -630,6 +636,8 @@ type LaterQuery =
   | 'uploading'
   | 'uses'
 type LaterReply =
+  | 'released'
+  | 'trashed-volumes'
   | 'changes'
   | 'fenced'
   | 'keys'
@@ -970,6 +978,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   ...fleetProtocols,
   ...storageProtocols,
   ...bucketProtocols(peer),
+  ...removalProtocols(peer),
   { name: 'catalog-1-command', parse: (value) => catalogCommand(value, 'command'), examples: catalogCommands },
   {
     name: 'catalog-2-command',

@@ -293,7 +293,7 @@ export class GridFiles {
       ...rfc8949EncodeOptions,
       ignoreUndefinedProperties: true,
     })
-    const key = await this.#context.keys.get(volume)
+    const key = volume === '' ? undefined : await this.#context.keys.get(volume)
     return {
       'roost-statement': Buffer.from(statement).toString('base64'),
       ...(key && { 'roost-volume-key': textOfKey(key) }),

@@ -1,12 +1,13 @@
 import { sizeText, timeText } from '../../lib/terminal/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { RoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { databaseOfJournal, posixError, type PosixCode, type Purged, type Undeleted } from '../protocol/index.ts'
 import type { TrashPage } from '../service/index.ts'
 import { countText, nameText } from './format.ts'
 import { GridFiles } from './grid-files.ts'
 import { gridPath, textOf, volumeOrPath, type GridPath } from './grid-path.ts'
 import { parseRetentionMs } from './quantities.ts'
+import { bringBack } from './volume-removal.ts'
 
 const REFUSAL_TEXT = 'it would displace an entry that is not yours'
 const JOURNAL_HINT = '; restore an SQLite journal by its own name before you open its database'
@@ -19,7 +20,7 @@ export interface UndeleteOptions {
   readonly to?: string
 }
 
-/** Implements `roost fs undelete`. */
+/** Implements `roost fs undelete`. If the volume has been removed, it restores that first. */
 export async function undelete(context: CommandContext, text: string, options: UndeleteOptions): Promise<void> {
   const location = volumeOrPath(text)
   const sinceMs =
@@ -33,12 +34,23 @@ export async function undelete(context: CommandContext, text: string, options: U
       hint: 'restore it there, and then move it',
     })
   const request = { path, id: options.id, sinceMs, includesOverwritten: options.overwritten, to: to?.path }
-  report(
-    context,
-    to ?? location,
-    await new GridFiles(context).send(volume, 'POST', `/volumes/${volume}/undelete`, request),
-    options,
-  )
+  const grid = new GridFiles(context)
+  const send = (): Promise<Undeleted> => grid.send(volume, 'POST', `/volumes/${volume}/undelete`, request)
+  const result = await send().catch(async (thrown: unknown) => {
+    if (asRoostError(thrown).code !== 'VOLUME_NOT_FOUND') throw thrown
+    const restored = await bringBack(context, volume).catch((refusal: unknown) => {
+      throw asRoostError(refusal).code === 'VOLUME_NOT_FOUND' ? thrown : refusal
+    })
+    const isPlain = [options.id, options.since, options.overwritten, to].every((option) => option === undefined)
+    return isPlain && (await hasContents(grid, location)) ? context.output.document({ volume: restored }) : send()
+  })
+  if (result) report(context, to ?? location, result, options)
+}
+
+/** Reports whether a path leads to anything but an empty directory. Removing a bucket empties it first. */
+async function hasContents(grid: GridFiles, location: GridPath): Promise<boolean> {
+  const entry = await grid.find(location, { isLink: true })
+  return entry?.type === 'directory' ? !(await grid.names(location).next()).done : entry !== undefined
 }
 
 export interface PurgeOptions {

@@ -1,4 +1,4 @@
-import { ask, durationText, printableLine, sizeFlagBytes, sizeText } from '../../lib/terminal/index.ts'
+import { durationText, printableLine, sizeFlagBytes, sizeText } from '../../lib/terminal/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { COPIES_COUNT_MAX, STRIPE_COUNT_MAX } from '../protocol/index.ts'
@@ -78,42 +78,11 @@ export async function policy(context: CommandContext, name: string, options: Pol
   if (isChanged) context.output.progress('check replication progress with `roost fs health`')
 }
 
-/** Implements `roost fs rm-volume`. Without `--yes`, the user confirms by typing the volume's name. */
-export async function removeVolume(
-  context: CommandContext,
-  name: string,
-  { yes }: { readonly yes?: true },
-): Promise<void> {
-  const grid = new GridFiles(context)
-  const { id, usedBytes, inodesCount } = await grid.get<VolumeReport>(`/volumes/${name}`)
-  const content = `${sizeText(usedBytes)} in ${inodesCount - 1} files and directories`
-  if (
-    !yes &&
-    (await prompt(`Volume ${name} contains ${content}. Type its name to delete it permanently: `, context.signal)) !==
-      name
-  )
-    throw new RoostError('CANCELLED', `the name did not match; volume ${name} was not removed`)
-  await grid.send(name, 'DELETE', `/volumes/${name}?${new URLSearchParams({ id })}`)
-  await context.keys.remove(name)
-  context.output.document({ name, id })
-  context.output.line(
-    `removed volume ${name} (${content}); its space will be freed within an hour, or sooner if it is needed`,
-  )
-}
-
 /** Implements `roost fs revoke`: invalidates capabilities that would otherwise stay valid for several minutes. */
 export async function revoke(context: CommandContext, name: string): Promise<void> {
   await new GridFiles(context).send(name, 'POST', `/volumes/${name}/revocations`)
   context.output.document({ name })
   context.output.line(`${name}: revoked cached access; all nodes will enforce the current policy within a minute`)
-}
-
-async function prompt(question: string, signal: AbortSignal): Promise<string> {
-  if (!process.stdin.isTTY)
-    throw new RoostError('USAGE', 'cannot ask for confirmation because standard input is not a terminal', {
-      hint: 'use --yes to remove the volume',
-    })
-  return ask(question, signal)
 }
 
 function policyOf({ copies, quorum, quota, consistency, stripe, spare, trash, where, offline }: PolicyOptions) {

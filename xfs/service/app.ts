@@ -16,6 +16,7 @@ import { routes as nameClaim } from './name-claims.ts'
 import { routes as name, type nameRoutes } from './name-routes.ts'
 import { routes as offline, type offlineRoutes } from './offline-routes.ts'
 import { READ_AUDIT } from './openapi.ts'
+import { routes as removal, type removalRoutes } from './removal-routes.ts'
 import { contentRoutes, routes as volume, type fileRoutes } from './routes.ts'
 import { routes as s3, type s3Routes } from './s3-routes.ts'
 import { routes as snapshot, type snapshotRoutes } from './snapshot-routes.ts'
@@ -34,6 +35,7 @@ export type FileApp = ReturnType<
   | typeof lockRoutes
   | typeof nameRoutes
   | typeof offlineRoutes
+  | typeof removalRoutes
   | typeof s3Routes
   | typeof snapshotRoutes
   | typeof spaceRoutes
@@ -58,6 +60,7 @@ const groups = [
   name,
   nameClaim,
   offline,
+  removal,
   volume,
   s3,
   snapshot,

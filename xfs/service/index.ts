@@ -26,3 +26,4 @@ export type { NewTransfer, TransferLocation, TransferReport } from './transfers/
 export type { S3Key, S3KeyRequest, S3Listener, S3Report, S3Status } from './s3-routes.ts'
 export type { SpaceList } from './space-routes.ts'
 export { repairRateAttributes } from './repair-rate.ts'
+export type { RemovedList, RemovedVolume } from './removal-routes.ts'

@@ -11,7 +11,6 @@ import type { VolumeMaintenance } from './maintenance.ts'
 import {
   disksSchema,
   policySchema,
-  removeVolumeQuerySchema,
   replicaResultSchema,
   replicaSchema,
   scrubbedSchema,
@@ -25,12 +24,6 @@ export const routes = {
     ...asMember({ callers: LOCAL_OR_PEER }),
     request: { params: volumeParamsSchema, body: jsonBody(policySchema) },
     responses: json(volumeSchema, 'The updated volume'),
-  }),
-  remove: route('DELETE /volumes/{volume}', {
-    summary: 'Delete a volume and all its files',
-    ...asMember({ callers: LOCAL_OR_PEER }),
-    request: { params: volumeParamsSchema, query: removeVolumeQuerySchema },
-    responses: json(z.object({}), 'The volume was deleted; stores free its space within an hour'),
   }),
   tend: route('POST /volumes/{volume}/tend', {
     summary: 'Start a repair round now: count copies and create missing ones',
@@ -98,11 +91,6 @@ export function maintenanceRoutes({ maintenance, scrubbing, disks, members }: Ma
         await maintenance.setPolicy(volume, context.req.valid('json'), members.memberOf(volume, context)),
         200,
       )
-    })
-    .openapi(routes.remove, async (context) => {
-      const { volume } = context.req.valid('param')
-      await maintenance.remove(volume, context.req.valid('query').id, members.memberOf(volume, context))
-      return context.json({}, 200)
     })
     .openapi(routes.tend, async (context) =>
       context.json(await maintenance.requestRepair(context.req.valid('param').volume), 200),

@@ -19,10 +19,6 @@ export const policySchema = z.object({
   quotaBytes: count.optional().openapi({ description: '0 removes the quota.' }),
 })
 
-export const removeVolumeQuerySchema = z.object({
-  id: z.string().max(64).openapi({ description: 'The volume id, which protects a newer volume with the same name.' }),
-})
-
 export const repairStartedSchema = z.object({
   atMs: count.openapi({ description: 'A health report covers this request if its `fromMs` is at least this value.' }),
 })

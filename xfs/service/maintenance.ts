@@ -33,10 +33,6 @@ export class VolumeMaintenance {
     return toVolumeReport(name, await volumes.of(name).info())
   }
 
-  async remove(name: string, id: string, member: Member): Promise<void> {
-    await this.#use(name, member).execute('done', { type: 'remove-volume', id })
-  }
-
   async rebalance(name: string, member: Member): Promise<{ atMs: number }> {
     await this.#use(name, member).execute('done', { type: 'rebalance' })
     return this.requestRepair(name)

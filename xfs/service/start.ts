@@ -65,6 +65,7 @@ import { snapshotRoutes } from './snapshot-routes.ts'
 import { spaceRoutes, StoreSpaces } from './space-routes.ts'
 import { transferRoutes, Transfers } from './transfers/index.ts'
 import { treeRoutes } from './trees/index.ts'
+import { removalRoutes } from './removal-routes.ts'
 import { requireValidRepairRate } from './repair-rate.ts'
 import { fileTables } from './tables.ts'
 import { TemporaryUrls } from './temporary-urls.ts'
@@ -217,6 +218,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
         historyRoutes({ files, members }),
         conflictRoutes({ files, members }),
         maintenanceRoutes({ maintenance, scrubbing, disks, members }),
+        removalRoutes({ host, volumes, members }),
         snapshotRoutes({ host, volumes, members }),
         mergeRoutes({ merges, offline, members }),
         spaceRoutes(spaces),

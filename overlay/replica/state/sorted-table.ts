@@ -84,6 +84,13 @@ export class SortedTable<Value> {
     return changeLoader(this.#value, this)
   }
 
+  /** Exchanges all rows with another table in constant time. */
+  swap(other: SortedTable<Value>): void {
+    ;[this.#root, other.#root] = [other.#root, this.#root]
+    ;[this.#age, other.#age] = [other.#age, this.#age]
+    ;[this.#size, other.#size] = [other.#size, this.#size]
+  }
+
   /** Removes all rows in constant time. */
   clear(): void {
     this.#root = leafOf<Value>(this.#age, [], [])

@@ -35,6 +35,7 @@ test(
 
     await n3.stop('SIGKILL')
     await n1.text('fs rm-volume scratch --yes')
+    await n1.text('fs purge-volume scratch')
     for (const node of [n1, n2]) await until('the catalog is dissolved', () => hasTombstone(node), WAIT_MS)
     const { volumes, unreachable } = await n1.json('fs', 'ls')
     expect([volumes, unreachable]).toEqual([['home'], undefined])

@@ -28,7 +28,8 @@ import { expire, pin, reserve, unpin, unreserve } from '../../../xfs/commands/re
 import { listSnapshots, makeSnapshot, removeSnapshot } from '../../../xfs/commands/snapshots.ts'
 import { scrub } from '../../../xfs/commands/scrub.ts'
 import { key } from '../../../xfs/commands/volume-keys.ts'
-import { makeVolume, policy, removeVolume } from '../../../xfs/commands/volumes.ts'
+import { removeVolume } from '../../../xfs/commands/volume-removal.ts'
+import { makeVolume, policy } from '../../../xfs/commands/volumes.ts'
 import { LiveGrid } from '../../support/live-grid.ts'
 import { until } from '../../support/machine.ts'
 

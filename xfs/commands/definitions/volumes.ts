@@ -5,6 +5,7 @@ import { volumeName } from '../grid-path.ts'
 import type { ScheduleOptions } from '../snapshots.ts'
 import type { MirrorOptions } from '../sync.ts'
 import type { KeyOptions } from '../volume-keys.ts'
+import type { RemovedOptions } from '../volume-removal.ts'
 import type { NewVolumeOptions, PolicyOptions } from '../volumes.ts'
 import { PATH, wholeNumber, withMirroring } from './arguments.ts'
 
@@ -47,11 +48,25 @@ export function registerVolumes(fs: Command, context: CommandContext): void {
     .argument('<volume>', 'volume name')
     .action(async (name: string) => (await import('../volumes.ts')).revoke(context, volumeName(name)))
   fs.command('rm-volume')
-    .description('delete a volume and all its files')
+    .description('remove a volume; it can be restored for as long as its trash lasts')
     .argument('<volume>', 'volume name')
     .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, options: { yes?: true }) =>
-      (await import('../volumes.ts')).removeVolume(context, volumeName(name), options),
+      (await import('../volume-removal.ts')).removeVolume(context, volumeName(name), options),
+    )
+  fs.command('restore-volume')
+    .description('bring back a removed volume or bucket; without a name, list yours')
+    .argument('[volume]', 'volume name')
+    .option('--id <id>', 'which one, if several had the name (default: the latest)')
+    .action(async (name: string | undefined, options: RemovedOptions) =>
+      (await import('../volume-removal.ts')).restoreVolume(context, name && volumeName(name), options),
+    )
+  fs.command('purge-volume')
+    .description('delete a removed volume for good')
+    .argument('<volume>', 'volume name')
+    .option('--id <id>', 'which one, if several had the name (default: all)')
+    .action(async (name: string, options: RemovedOptions) =>
+      (await import('../volume-removal.ts')).purgeVolume(context, volumeName(name), options),
     )
   fs.command('df')
     .description('show the space that files, snapshots, trash and garbage take, and what is free')

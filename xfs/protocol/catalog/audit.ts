@@ -7,7 +7,9 @@ import { FILE_TYPE, type MountChange } from './mount-messages.ts'
 /** The commands that are not recorded as `fs.` and their type. Null marks maintenance, locks and steps of a write. */
 const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> = {
   found: 'fs.volume.create',
-  'remove-volume': 'fs.volume.remove',
+  'trash-volume': 'fs.volume.remove',
+  'restore-volume': 'fs.volume.restore',
+  'remove-volume': 'fs.volume.purge',
   'set-policy': 'fs.volume.configure',
   revoke: 'fs.volume.revoke',
   rebalance: 'fs.volume.rebalance',
@@ -40,6 +42,8 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   tidy: null,
   purge: null,
   'release-trash': null,
+  'release-volume': null,
+  'tidy-volumes': null,
   fence: null,
   abandon: null,
   'set-goal': null,
@@ -128,6 +132,7 @@ export function recordRefusal(
 }
 
 function volumeOf(state: CatalogState, command: CatalogCommand): string {
+  if ('id' in command && state.rows.trashed.has(command.id)) return command.id
   return state.volume?.id ?? (command.type === 'found' ? command.id : '')
 }
 

@@ -87,6 +87,13 @@ import {
   makeDirectory,
   purgeTrash,
   undelete,
+  admitForTrashed,
+  applyToTrashed,
+  isForTrashed,
+  listTrashedVolumes,
+  trashedShareOf,
+  trashedState,
+  trashVolume,
   writeFile,
   writeFiles,
   type CatalogHost,
@@ -131,6 +138,7 @@ const STALE_QUERIES: ReadonlySet<CatalogQuery['type']> = new Set([
 export interface CatalogAllowances {
   of(
     catalog: Catalog,
+    id?: string,
   ): { hold(command: CatalogCommand, id: string): CommandHold; requirePossible(growth: Growth): void } | undefined
   /** Reports whether the ledger has stopped counting the catalog's removed volumes. */
   isSettled(catalog: Catalog): boolean
@@ -195,6 +203,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   admit(command: CatalogCommand, peer?: PeerId): void {
     if (command.type === 'dissolve') return this.#admitDissolution(command.removedCount, peer)
+    if (isForTrashed(command)) return admitForTrashed(this.#state, command, peer)
+    if (command.type === 'vouch' && this.#hasOnlyTrashed) return this.#requireSession(command, command.word.login)
     if (command.type === 'mount-batch') admitMountBatch(this.#state, command)
     if (command.type !== 'found') this.#state.requireVolume()
     if ((command.type === 'restore-quorum' || command.type === 'grow') && peer !== this.#state.host.runtime.self)
@@ -212,6 +222,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     for (const request of requests) this.#state.host.policy.authorize(request)
   }
 
+  get #hasOnlyTrashed(): boolean {
+    return !this.volume && this.rows.trashed.size > 0
+  }
+
   #admitRenewal(renewal: Uint8Array, member: PeerId, node: PeerId | undefined): void {
     const volume = volumeNameOf(this.#state.requireVolume().id)
     if (node === undefined || !this.#state.host.verifyRenewal?.(renewal, { member, volume, node }))
@@ -222,7 +236,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   #admitDissolution(removedCount: number, peer: PeerId | undefined): void {
     const [{ host }, [id]] = [this.#state, this.volumeIds]
-    if (this.volume || id === undefined || this.rows.removed.size !== removedCount)
+    if (this.volume || id === undefined || this.rows.trashed.size > 0 || this.rows.removed.size !== removedCount)
       throw new RoostError('CONFLICT', 'the catalog is in use')
     if (peer === undefined || !host.members(id).includes(peer))
       throw new RoostError('DENIED', "only a catalog's replicas may dissolve it")
@@ -231,7 +245,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   hold(command: CatalogCommand, id: string, peer: PeerId): CommandHold {
-    return this.#readLeases.hold(command, peer, () => this.#allowances?.of(this)?.hold(command, id))
+    const restored = command.type === 'restore-volume' ? command.id : undefined
+    return this.#readLeases.hold(command, peer, () => this.#allowances?.of(this, restored)?.hold(command, id))
   }
 
   growthOf(command: CatalogCommand): Growth | undefined {
@@ -255,6 +270,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     const { atMs, peer } = context
     if (command.type === 'found') return createVolume(this.#state, command, { peer, atMs })
     if (command.type === 'dissolve') return dissolveCatalog(this.#state, command)
+    if (isForTrashed(command)) return applyToTrashed(this.#state, command, context)
+    if (command.type === 'vouch' && this.#hasOnlyTrashed) return authorizeNode(this.#state, command, { peer, atMs })
     requireCurrentReceipts(this.#state.requireVolume(), command, atMs)
     const index = this.#state.nextSerial(context.index)
     this.#state.atMs = atMs
@@ -306,6 +323,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         this.rows.volume.set('', { ...volume, epoch: (volume.epoch ?? 0) + 1 })
         return { type: 'done' }
       }
+      case 'trash-volume':
+        return trashVolume(this.#state, command, by)
       case 'remove-volume':
         return removeVolume(this.#state, command, by)
       case 'make-snapshot': {
@@ -403,7 +422,10 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   #read(query: CatalogQuery, peer: PeerId): CatalogReply {
+    if (query.type === 'trashed-volumes') return listTrashedVolumes(this.#state)
     if (query.type === 'fate') {
+      if (this.rows.trashed.has(query.id))
+        return { type: 'fate', isRemoved: false, trashed: trashedShareOf(this.#state, query.id, peer) }
       const isRemoved = this.rows.removed.get(query.id) !== undefined
       if (isRemoved || query.id === this.volume?.id) return { type: 'fate', isRemoved }
       // A store could take "not removed" to mean that this catalog lists that volume's objects.
@@ -439,6 +461,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         this.#scans.open(peer, query.fence, this.#state.host.runtime.wallMs)
         return { type: 'done' }
       case 'references':
+        // The store would delete the objects of a volume that was trashed during its scan.
+        if ((query.id ?? volume.id) !== volume.id)
+          throw new RoostError('VOLUME_NOT_FOUND', `volume ${query.id} was removed`)
         return this.#scans.page(
           { peer, store: this.#state.peers.find(peer) ?? -1, blocks: this.rows.blocks, maps: this.maps },
           query,
@@ -544,26 +569,45 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return this.#state.policyResource().owner
   }
 
-  /** The size that counts against the owner's quota: files, versions that only snapshots keep, and allowances. */
   get chargedBytes(): number {
-    return (this.volume?.usedBytes ?? 0) + this.maps.keptBytes + this.rows.mounts.allowancesBytes
+    return this.#state.chargedBytes
+  }
+
+  /** Returns the owner and the replicas' key of the current volume or a trashed one. */
+  accountOf(id: string): { readonly owner: PeerId; replicasKey(): Uint8Array } | undefined {
+    if (id !== this.volume?.id && !this.rows.trashed.has(id)) return undefined
+    const state = id === this.volume?.id ? this.#state : trashedState(this.#state, id)
+    return { owner: state.policyResource().owner, replicasKey: () => state.deriveKey('keepers') }
   }
 
   /** The ids of the current volume and of the removed ones that had its name. */
   get volumeIds(): string[] {
-    const removed = Array.from(this.rows.removed.entriesFrom(''), ([id]) => id)
+    const removed = [...Array.from(this.rows.removed.entriesFrom(''), ([id]) => id), ...this.rows.trashed.keys()]
     return this.volume ? [...removed, this.volume.id] : removed
   }
 
   /** The volume's name, if the volume has been removed and not created again. */
   get removedName(): string | undefined {
-    const [id] = this.rows.removed.entriesFrom('').next().value ?? []
+    const [purged] = this.rows.removed.entriesFrom('').next().value ?? []
+    const [id = purged] = this.rows.trashed.keys()
     return this.volume || id === undefined ? undefined : volumeNameOf(id)
   }
 
   /** The Unix time of the latest removal of a volume, or 0. */
   get removedAtMs(): number {
-    return [...this.rows.removed.entriesFrom('')].reduce((latestMs, [, atMs]) => Math.max(latestMs, atMs), 0)
+    const trashedMs = [...this.rows.trashed.values()].map(({ volume }) => volume.get('')!.removal!.atMs)
+    return [...this.rows.removed.entriesFrom('')].reduce(
+      (latestMs, [, atMs]) => Math.max(latestMs, atMs),
+      Math.max(0, ...trashedMs),
+    )
+  }
+
+  /** Reports whether a trashed volume's time has passed by the wall clock. The group's clock decides. */
+  isPurgeDue(wallMs: number): boolean {
+    return [...this.rows.trashed.values()].some(({ volume }) => {
+      const { removal, trashMs = 0 } = volume.get('')!
+      return wallMs >= removal!.atMs + trashMs
+    })
   }
 
   /** Whether any rows are waiting for garbage collection or will expire later. */

@@ -107,6 +107,10 @@ export class FileMaps {
     return this.#blocksOf(map).some(([, extents]) => extents.some(({ stores }) => stores.includes(store)))
   }
 
+  extentsOf(map: number): Extent[] {
+    return this.#blocksOf(map).flatMap(([, extents]) => extents)
+  }
+
   /** Returns the maps in the trash of which a store has given up its copy. */
   listThinned(): Set<number> {
     const maps = new Set<number>()

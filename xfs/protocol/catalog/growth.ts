@@ -1,5 +1,5 @@
 import { RoostError, type PeerId } from '../../../overlay/index.ts'
-import { rowKey, type CatalogState } from './handlers/index.ts'
+import { rowKey, trashedState, type CatalogState } from './handlers/index.ts'
 import type { CatalogCommand, Place } from './messages.ts'
 import { allowanceKeyOf } from './mount-sessions.ts'
 import type { Inode } from './rows.ts'
@@ -19,6 +19,8 @@ export function growthOf(state: CatalogState, command: CatalogCommand): Growth |
   const { by } = command
   if (command.type === 'copy')
     return writeGrowthOf(state, { by, place: command.to, sizeBytes: inodeAt(state, command.from, by)?.sizeBytes })
+  if (command.type === 'restore-volume')
+    return { path: '', sizeBytes: trashedState(state, command.id).chargedBytes, freedBytes: 0 }
   if (command.type === 'mount-batch') return batchGrowthOf(state, command)
   if (command.type === 'merge') return mergeGrowthOf(state, command)
   if (command.type === 'write-files') {

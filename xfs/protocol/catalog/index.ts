@@ -133,3 +133,4 @@ export {
 export { mountKeyOf, placesOf } from './handlers/index.ts'
 export { hash as objectHashShape } from './rows.ts'
 export type { EntryName } from './entry-names.ts'
+export type { TrashedVolume } from './removal-messages.ts'

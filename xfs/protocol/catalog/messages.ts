@@ -14,6 +14,7 @@ import { mergeCommands, mergeQueries, mergeReplies } from './merge-messages.ts'
 import { PINS_COUNT_MAX } from './pins.ts'
 import { COPIES_COUNT_MAX, placement, replication, schedule, tuning } from './policy.ts'
 import { RESERVATIONS_COUNT_MAX } from './quota.ts'
+import { removalCommands, removalQueries, removalReplies } from './removal-messages.ts'
 import {
   ATTRIBUTE_NAME_CHARS_MAX,
   attributes,
@@ -120,8 +121,17 @@ export const catalogCommand = shape.union({
     isQuorumAuto: shape.optional(shape.boolean),
     quotaBytes: shape.optional(number),
   }),
-  /** Deletes the volume with this id and all its contents. With `ifEmpty`, fails if it has entries or snapshots. */
-  'remove-volume': shape.record({ ...by, id: text, ifEmpty: shape.optional(shape.boolean) }),
+  /**
+   * Purges the volume with this id: the current one or, with `ifTrashed`, a trashed one. With `ifEmpty`, fails if it
+   * has entries or snapshots.
+   */
+  'remove-volume': shape.record({
+    ...by,
+    id: text,
+    ifEmpty: shape.optional(shape.boolean),
+    ifTrashed: shape.optional(shape.boolean),
+  }),
+  ...removalCommands,
   /** Ends a catalog for good, if it has no volume and has had `removedCount`. Only its replicas may send this. */
   dissolve: shape.record({ ...by, removedCount: shape.integer(1) }),
   'mount-batch': shape.record({ ...by, ...mountBatch }),
@@ -316,7 +326,7 @@ export const catalogQuery = shape.union({
   /** Announces a scan, so that it fails if the leader changes while writers report their uploads. */
   'open-references': shape.record({ fence: number }),
   /** Lists the objects in use on the sending node, or on any store, as they were when the first page was read. */
-  references: shape.record({ fence: number, from: text, isAnyStore: shape.boolean }),
+  references: shape.record({ id: shape.optional(text), fence: number, from: text, isAnyStore: shape.boolean }),
   /** Reports that the sending node's replica of an object is missing or corrupt. */
   damaged: shape.record({ hash, more: shape.optional(shape.list(hash, HELD_COUNT_MAX)) }),
   /** Returns the result of the leader's latest repair round. */
@@ -329,7 +339,8 @@ export const catalogQuery = shape.union({
   ...conflictQueries,
   groups: shape.record({}),
   group: shape.record({ name: groupName }),
-  /** Reports whether the volume with this id has been removed. */
+  ...removalQueries,
+  /** Reports whether the volume with this id has been purged, and what a trashed one takes on the sending store. */
   fate: shape.record({ id: text }),
   /** Returns an entry's metadata. With `isLink`, does not follow a final symbolic link. */
   look: shape.record({ by: shape.peerId, place, isLink: shape.boolean }),
@@ -440,7 +451,11 @@ export const catalogReply = shape.union({
   ...conflictReplies,
   groups: shape.record({ names: shape.list(groupName, GROUPS_COUNT_MAX) }),
   group: shape.record({ members: groupMembers }),
-  fate: shape.record({ isRemoved: shape.boolean }),
+  fate: shape.record({
+    isRemoved: shape.boolean,
+    trashed: shape.optional(shape.record({ ageMs: number, bytes: number })),
+  }),
+  ...removalReplies,
   health: shape.record({ health: shape.optional(healthShape) }),
   /** `next` is the key at which the next page starts. */
   held: shape.record({ hashes: shape.list(hash, HELD_COUNT_MAX), next: shape.optional(text) }),

@@ -92,6 +92,8 @@ export interface Volume extends Tuning {
   readonly hasClosedFiles?: boolean
   /** Set while rebalancing is pending. */
   readonly isUneven?: boolean
+  /** When a trashed volume was removed, in Unix time and in group time. */
+  readonly removal?: { readonly atMs: number; readonly groupMs: number }
 }
 
 export interface Inode {
@@ -255,6 +257,7 @@ const volume = shape.record({
   hasClosedFiles: shape.optional(shape.boolean),
   isUneven: shape.optional(shape.boolean),
   hasSurplus: shape.optional(shape.boolean),
+  removal: shape.optional(shape.record({ atMs: number, groupMs: shape.real })),
 })
 export const unixShape = shape.record({
   kind: shape.optional(number),
@@ -304,7 +307,7 @@ export class Rows {
   readonly peers = new SortedTable<PeerId>(shape.peerId)
   /** Node authorisations, keyed by `node/member`. */
   readonly authorizations = new SortedTable<Authorization>(authorizationShape)
-  /** The ids of removed volumes that had this name. Stores check them before deleting leftover objects. */
+  /** The ids of purged volumes that had this name. Stores check them before deleting leftover objects. */
   readonly removed = new SortedTable<number>(number)
   /** Snapshot metadata, keyed by `snapshotKey`, so the newest comes first. */
   readonly snapshots = new SortedTable<Snapshot>(snapshot)
@@ -338,6 +341,8 @@ export class Rows {
   readonly archived = new SortedTable<ArchiveCopy>(archiveCopy)
   /** What merges have left for people to resolve, keyed by `idKey`. */
   readonly conflicts = new SortedTable<ConflictRow>(conflictRow)
+  /** The removed volumes that can be restored, by id and oldest first; see handlers/trashed-volumes.ts. */
+  readonly trashed = new Map<string, Rows>()
 
   /** The tables in the order used by Raft snapshots. New tables must be added at the end. */
   get #all(): readonly SortedTable<any>[] {
@@ -365,29 +370,55 @@ export class Rows {
     ]
   }
 
-  /** Deletes all rows that belong to the volume when it is removed. */
+  /** The tables that belong to the volume. The others belong to its name. */
+  get #ofVolume(): readonly SortedTable<any>[] {
+    return this.#all.filter((table) => table !== this.authorizations && table !== this.removed)
+  }
+
+  /** Deletes all rows that belong to the volume. */
   clear(): void {
-    for (const table of this.#all) if (table !== this.authorizations && table !== this.removed) table.clear()
+    for (const table of this.#ofVolume) table.clear()
     this.past.clear()
+  }
+
+  /** Exchanges the rows that belong to the volume, in constant time. */
+  swapVolume(other: Rows): void {
+    const others = other.#ofVolume
+    for (const [at, table] of this.#ofVolume.entries()) table.swap(others[at]!)
+    this.past.swap(other.past)
   }
 
   snapshot(): Iterable<DefinedValue> {
     const drawings = this.#all.map((table) => table.snapshot())
     const keys = [...this.snapshots.entriesFrom('')].map(([key]) => key)
     const past = this.past.snapshot(keys, this)
+    const trashed = [...this.trashed].map(([id, rows]) => [id, rows.snapshot()] as const)
     return (function* () {
       for (const [table, drawing] of drawings.entries()) for (const rows of drawing) yield { table, rows }
       yield* past
+      for (const [id, chunks] of trashed) for (const chunk of chunks) yield { trashed: id, chunk }
     })()
   }
 
   restore(): (chunk: DefinedValue) => void {
     const takers = this.#all.map((table) => table.restore())
     const takePast = this.past.restore(this)
-    const readTable = shape.record({ table: shape.optional(shape.integer(0, takers.length - 1)) })
+    const readTable = shape.record({
+      table: shape.optional(shape.integer(0, takers.length - 1)),
+      trashed: shape.optional(text),
+    })
+    const loaders = new Map<string, (chunk: DefinedValue) => void>()
+    this.trashed.clear()
     return (chunk) => {
-      const { table } = readTable(chunk, 'chunk')
-      if (table === undefined) takePast(chunk)
+      const { table, trashed } = readTable(chunk, 'chunk')
+      if (trashed !== undefined) {
+        if (!loaders.has(trashed)) {
+          const rows = new Rows()
+          this.trashed.set(trashed, rows)
+          loaders.set(trashed, rows.restore())
+        }
+        loaders.get(trashed)!((chunk as { readonly chunk: DefinedValue }).chunk)
+      } else if (table === undefined) takePast(chunk)
       else takers[table]!((chunk as { readonly rows: DefinedValue }).rows)
     }
   }

@@ -14,7 +14,7 @@ export interface TreeTables {
  * replica that restores it shares those rows too.
  */
 export class SnapshotTrees {
-  readonly #trees = new Map<string, TreeTables>()
+  #trees = new Map<string, TreeTables>()
 
   get(key: string): TreeTables | undefined {
     return this.#trees.get(key)
@@ -32,6 +32,10 @@ export class SnapshotTrees {
 
   clear(): void {
     this.#trees.clear()
+  }
+
+  swap(other: SnapshotTrees): void {
+    ;[this.#trees, other.#trees] = [other.#trees, this.#trees]
   }
 
   /** Serialises the given trees, newest first, as deltas that start from the live tree. */

@@ -233,12 +233,13 @@ export class Allowance {
     this.#grantedBytes = Math.min(this.#grantedBytes, Math.max(usefulBytes, activeBytes))
     const summary = this.#summary(heldBytes)
     this.#reported = undefined
+    const account = catalog.accountOf(this.#id)
     const { grantedBytes, tightest } = await quotas.execute({
       type: 'storage',
       volume: this.#id,
       term: this.#term,
       serial: ++this.#serial,
-      proof: this.#exists ? toBase64url(crypto.hash([catalog.replicasKey, 'quota'])) : '',
+      proof: account ? toBase64url(crypto.hash([account.replicasKey(), 'quota'])) : '',
       replicas: replicasOf(volume.group?.configuration),
       accounts,
       usedBytes: heldBytes,
@@ -259,7 +260,7 @@ export class Allowance {
       quotas: { rules },
       catalog,
     } = this.#parts
-    const owner = this.#exists ? catalog.owner : undefined
+    const owner = catalog.accountOf(this.#id)?.owner
     if (rules !== this.#rules || owner !== this.#owner) {
       this.#rules = rules
       this.#owner = owner
@@ -290,10 +291,11 @@ export class Allowance {
 
   /** The largest size that the volume can have once the pending commands are applied. */
   get #heldBytes(): number {
-    if (!this.#exists) return 0
+    // A trashed volume counts only while it is being restored.
+    if (!this.#exists && !this.#parts.catalog.rows.trashed.has(this.#id)) return 0
     return [...this.#pending.values()].reduce(
       (sum, { addedBytes }) => sum + addedBytes,
-      this.#parts.catalog.chargedBytes,
+      this.#exists ? this.#parts.catalog.chargedBytes : 0,
     )
   }
 }

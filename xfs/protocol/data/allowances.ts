@@ -28,12 +28,10 @@ export class Allowances {
     })
   }
 
-  /** Returns the allowance of a catalog that this node leads, if its owner has a quota. */
-  of(catalog: Catalog): Allowance | undefined {
-    const { volume } = catalog
-    return volume && this.#quotas.rules.storageAccounts(catalog.owner).length > 0
-      ? this.#get(volume.id, catalog)
-      : undefined
+  /** Returns the allowance of a catalog that this node leads, or of its trashed volume, if the owner has a quota. */
+  of(catalog: Catalog, id: VolumeId = catalog.volume?.id ?? ''): Allowance | undefined {
+    const account = catalog.accountOf(id)
+    return account && this.#quotas.rules.storageAccounts(account.owner).length > 0 ? this.#get(id, catalog) : undefined
   }
 
   isSettled(catalog: Catalog): boolean {

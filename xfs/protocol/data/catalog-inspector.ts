@@ -59,7 +59,11 @@ export class CatalogInspector implements GroupInspector<Catalog> {
     const targets = (await this.#stores.matching(catalog.volume?.where).offersFor(Infinity))
       .map(({ id }) => id)
       .filter(isStaying)
-    if (!catalog.volume) return { summary: 'nothing: the volume was removed', losses: [], warnings: [] }
+    const ofTrashed =
+      catalog.rows.trashed.size > 0
+        ? ['a removed volume is not repaired, so restoring it may bring back damaged files']
+        : []
+    if (!catalog.volume) return { summary: 'nothing: the volume was removed', losses: [], warnings: ofTrashed }
     const { copiesCount, isQuorumAuto } = catalog.volume
     const quorumCount = isQuorumAuto ? 1 : catalog.volume.quorumCount
     const canMove = leaving !== undefined && !down.has(leaving) && targets.length > 0
@@ -80,7 +84,7 @@ export class CatalogInspector implements GroupInspector<Catalog> {
       if (inode.map !== undefined && damagedMaps.has(inode.map)) damaged.add(inode.map)
     }
     const inSnapshots = [...catalog.rows.kept.entriesFrom('')].filter(([, map]) => damagedMaps.has(map)).length
-    const { losses, warnings }: Pick<GroupContents, 'losses' | 'warnings'> = { losses: [], warnings: [] }
+    const { losses, warnings }: Pick<GroupContents, 'losses' | 'warnings'> = { losses: [], warnings: ofTrashed }
     if (damaged.size > 0) losses.push(`${filesText(damaged.size)} with data that no remaining machine has`)
     if (inSnapshots > 0) losses.push(`${filesText(inSnapshots)} in snapshots with data that no remaining machine has`)
     if (leaving !== undefined) warnings.push(...describeArchives(catalog, leaving))

@@ -167,12 +167,16 @@ export class Collector {
     return true
   }
 
-  /** Asks the volume's catalog. If that is silent or has been replaced, asks its last known replicas for a tombstone. */
-  async isRemoved(volume: VolumeId): Promise<boolean> {
+  /**
+   * Reports whether a volume has been purged or, with `orTrashed`, removed. Asks its catalog. If that is silent or has
+   * been replaced, asks its last known replicas for a tombstone.
+   */
+  async isRemoved(volume: VolumeId, { orTrashed = false } = {}): Promise<boolean> {
     const { volumes, witnesses } = this.#dependencies
     if (await witnesses?.hasSeenRemoval(volume)) return true
     try {
-      if ((await volumes.of(volumeNameOf(volume)).query('fate', { type: 'fate', id: volume })).isRemoved) return true
+      const fate = await volumes.of(volumeNameOf(volume)).query('fate', { type: 'fate', id: volume })
+      if (fate.isRemoved || fate.trashed) return fate.isRemoved || orTrashed
       if (await this.#isCurrent(volume)) return false
     } catch (thrown) {
       if (await witnesses?.confirmRemoval(volume)) return true

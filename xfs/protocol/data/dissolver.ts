@@ -18,7 +18,10 @@ export interface DissolverOptions {
   readonly crowdedCount?: number
 }
 
-/** Dissolves the empty catalogs that removed volumes leave on this node, oldest first; see `GroupDissolution`. */
+/**
+ * Dissolves the empty catalogs that removed volumes leave on this node, oldest first; see `GroupDissolution`. If that
+ * leaves the node close to its limit of replica groups, it purges the oldest trashed volumes too.
+ */
 export class Dissolver {
   readonly #host: DataHost
   readonly #volumes: Volumes
@@ -50,7 +53,7 @@ export class Dissolver {
     empty.delete(undefined)
     if (empty.size === 0) return []
     const hosted = groups.list()
-    const candidates = hosted
+    const removed = hosted
       .flatMap(({ id, kind, name, leader }) => {
         const catalog = kind === VOLUMES_KIND && leader !== undefined && empty.get(name)
         if (!catalog || catalog.remains() || splitGroupId(id).isRebuilt) return []
@@ -58,8 +61,14 @@ export class Dissolver {
         return { name, catalog, ageMs: Math.abs(runtime.wallMs - catalog.removedAtMs) }
       })
       .sort((one, other) => other.ageMs - one.ageMs)
+    const candidates = removed.filter(({ catalog }) => catalog.rows.trashed.size === 0)
     const isReady = ({ catalog }: { catalog: Catalog }): boolean => runtime.nowMs >= (this.#retryAtMs.get(catalog) ?? 0)
-    if (hosted.length > crowdedCount) return candidates.filter(isReady).slice(0, hosted.length - crowdedCount)
+    if (hosted.length > crowdedCount) {
+      const trashed = removed.filter(({ catalog }) => catalog.rows.trashed.size > 0)
+      const leavingCount = hosted.filter(({ name }) => empty.get(name)?.rows.trashed.size === 0).length
+      const purged = trashed.slice(0, Math.max(0, hosted.length - crowdedCount - leavingCount))
+      return [...candidates.filter(isReady).slice(0, hosted.length - crowdedCount), ...purged.filter(isReady)]
+    }
     const surplusCount = candidates.length - keptCount
     return candidates
       .filter(({ ageMs }, at) => ageMs >= (at < surplusCount ? KEPT_MS_MIN : KEPT_MS_MAX))
@@ -71,8 +80,14 @@ export class Dissolver {
     this.#retryAtMs.set(catalog, runtime.nowMs + RETRY_MS)
     this.#pendingCount++
     try {
-      const [atMs, removedCount] = [Math.floor(runtime.wallMs), catalog.rows.removed.size]
-      await this.#volumes.of(name).execute('done', { type: 'dissolve', by: self, atMs, removedCount })
+      const [volume, sender] = [this.#volumes.of(name), { by: self, atMs: Math.floor(runtime.wallMs) }]
+      const { removed, trashed } = catalog.rows
+      const removedCount = removed.size + trashed.size
+      if (trashed.size > 0) {
+        await volume.execute('done', { type: 'tidy-volumes', ...sender, isCrowded: true })
+        log.warn({ volume: name }, 'purged a removed volume early, because this node has too many replica groups')
+      }
+      await volume.execute('done', { type: 'dissolve', ...sender, removedCount })
     } catch (thrown) {
       log.debug({ volume: name, error: asRoostError(thrown) }, 'could not dissolve an empty catalog yet')
     } finally {

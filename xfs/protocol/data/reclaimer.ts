@@ -5,7 +5,7 @@ import type { Collector } from './collector.ts'
 import type { DataHost } from './data-host.ts'
 import type { ObjectStore } from './object-store.ts'
 import { totalBytes } from './store-space.ts'
-import { chooseOldest, findReleasable, releaseTrash, type ReleasableTrash } from './trash-release.ts'
+import { chooseOldest, findReleasable, releaseTrash, releaseVolume, type ReleasableTrash } from './trash-release.ts'
 import { REPORT_MS } from './uploads.ts'
 import type { ReplyOf, Volume } from './volume-client.ts'
 import type { Volumes } from './volumes.ts'
@@ -51,7 +51,7 @@ export function isFullError({ code }: RoostError): boolean {
  * The fence alone keeps files intact, whatever the timing. The writers' reports in step 3 keep their writes from failing.
  *
  * If that makes no room for a waiting write, or the store still holds more than its owner lends, it gives up its copies
- * of the oldest trash and repeats steps 2 and 3.
+ * of the oldest trash, which includes removed volumes, and repeats steps 2 and 3.
  */
 export class Reclaimer {
   readonly #dependencies: ReclaimerDependencies
@@ -140,6 +140,9 @@ export class Reclaimer {
     await this.#forEach(ids, async (id) => {
       const isRemoved = await collector.dropIfRemoved(id)
       if (isRemoved || volumes.of(volumeNameOf(id)).mayHoldSetAside()) return
+      const { trashed } = await volumes.of(volumeNameOf(id)).query('fate', { type: 'fate', id })
+      if (trashed?.bytes === 0) return this.#deleteTrashed(id, spared, { keepsLast: true })
+      if (trashed) return void withTrash.add(id)
       const { trashAgeMs } = await this.#purge(id, keptMs)
       await this.#deleteUnreferenced(id, spared)
       if (trashAgeMs !== undefined) withTrash.add(id)
@@ -166,6 +169,7 @@ export class Reclaimer {
     const byVolume = Map.groupBy(chosen, ({ volume }) => volume)
     const ids = new Set(byVolume.keys())
     await this.#forEach(ids, async (id) => {
+      if (byVolume.get(id)?.[0]?.id === 'volume') return this.#deleteTrashed(id, spared, { keepsLast: excessBytes > 0 })
       await releaseTrash(this.#dependencies, id, byVolume.get(id) ?? [], { isDraining: excessBytes > 0 })
       await this.#purge(id, 0)
       await this.#deleteUnreferenced(id, spared)
@@ -202,7 +206,7 @@ export class Reclaimer {
   }
 
   async #deleteUnreferenced(id: VolumeId, spared: ReadonlySet<number>): Promise<void> {
-    const { host, store, volumes, collector } = this.#dependencies
+    const { host, volumes, collector } = this.#dependencies
     const volume = volumes.of(volumeNameOf(id))
     const sender = { id, by: host.self, atMs: Math.floor(host.runtime.wallMs) }
     // A fence costs every writer a round of probes.
@@ -211,8 +215,16 @@ export class Reclaimer {
     await volume.query('done', { type: 'open-references', fence })
     await host.sleep(NOTICE_MS)
     // While the volume lacks copies, one that the catalog does not list for this store may be the last.
-    const used = await readReferences(volume, { fence, isAnyStore: !(await collector.isFullyReplicated(id)) })
-    if (volume.mayHoldSetAside()) return
+    const used = await readReferences(volume, { id, fence, isAnyStore: !(await collector.isFullyReplicated(id)) })
+    if (!volume.mayHoldSetAside()) await this.#deleteExcept(id, used, spared)
+  }
+
+  async #deleteTrashed(id: VolumeId, spared: ReadonlySet<number>, options: { keepsLast: boolean }): Promise<void> {
+    if (await releaseVolume(this.#dependencies, id, options)) await this.#deleteExcept(id, new Set(), spared)
+  }
+
+  async #deleteExcept(id: VolumeId, used: ReadonlySet<number>, spared: ReadonlySet<number>): Promise<void> {
+    const { host, store } = this.#dependencies
     const garbage: ObjectName[] = []
     let removedCount = 0
     const removeGarbage = async (): Promise<void> => {
@@ -233,7 +245,10 @@ export class Reclaimer {
   }
 }
 
-async function readReferences(volume: Volume, scan: { fence: number; isAnyStore: boolean }): Promise<Set<number>> {
+async function readReferences(
+  volume: Volume,
+  scan: { id: VolumeId; fence: number; isAnyStore: boolean },
+): Promise<Set<number>> {
   const used = new Set<number>()
   for (let from: string | undefined = ''; from !== undefined;) {
     const page: ReplyOf<'references'> = await volume.query('references', { type: 'references', ...scan, from })

@@ -22,6 +22,8 @@ const REST_FACTOR = 20
 const RETRY_MS = 5_000
 /** How late a scheduled snapshot can be. */
 const SCHEDULE_MS = 5_000
+/** How late a trashed volume can be purged. */
+const PURGE_MS = 15_000
 /** The interval between attempts at a snapshot while mounts return their delegations. */
 const RECALL_MS = 250
 
@@ -57,6 +59,9 @@ export class RepairLoop {
     void runTask(host, { ...options, name: 'volume repair', intervalMs: SOON_MS }, (fail) =>
       this.#checkDueVolumes(fail),
     )
+    void runTask(host, { ...options, name: 'removed volumes', intervalMs: PURGE_MS }, (fail) =>
+      this.#checkTrashed(fail),
+    )
     // Snapshots are a task of their own, because a repair round can take hours.
     void runTask(host, { ...options, name: 'scheduled snapshots', intervalMs: SCHEDULE_MS }, (fail) =>
       this.#makeDueSnapshots(fail),
@@ -71,6 +76,19 @@ export class RepairLoop {
   stop(): void {
     this.#isStopped = true
     this.#unwatch()
+  }
+
+  /** Purges the trashed volumes whose time has passed. Until then their catalogs keep their replicas. */
+  async #checkTrashed(fail: ReportFailure): Promise<void> {
+    const { host, volumes, stores } = this.#dependencies
+    for (const { volume, catalog } of volumes.ledWithTrashed())
+      try {
+        const atMs = Math.floor(host.runtime.wallMs)
+        if (catalog.isPurgeDue(atMs)) await volume.execute('done', { type: 'tidy-volumes', by: host.self, atMs })
+        if (!catalog.volume) await maintainCatalogReplicas({ host, placement: volumes.placement, stores }, volume)
+      } catch (thrown) {
+        fail(thrown, `volume ${volume.name}`)
+      }
   }
 
   async #makeDueSnapshots(fail: ReportFailure): Promise<void> {

@@ -20,7 +20,8 @@ export interface StoreSpace {
 
 /** An entry of the trash that has objects of its own on this store. */
 export interface TrashShare {
-  readonly id: number
+  /** `volume` stands for all of a trashed volume. */
+  readonly id: number | 'volume'
   readonly ageMs: number
   /** What giving it up frees, once all older entries have been given up. */
   readonly bytes: number
@@ -46,8 +47,7 @@ export async function measureStore(
     try {
       const failure = failures[at]
       if (failure && failure.code !== 'VOLUME_NOT_FOUND') throw failure
-      const { isRemoved } = await volumes.of(volumeNameOf(id)).query('fate', { type: 'fate', id })
-      if (!isRemoved) shares.push(await measureVolume(volumes, id))
+      shares.push(await measureVolume(volumes, id))
     } catch (thrown) {
       isComplete = false
       log.debug({ volume: id, error: asRoostError(thrown) }, "could not account for a volume's objects")
@@ -64,6 +64,9 @@ export async function measureStore(
 
 /** Measures a volume's data on this node. */
 export async function measureVolume(volumes: Pick<Volumes, 'of'>, id: VolumeId): Promise<VolumeShare> {
+  const { isRemoved, trashed } = await volumes.of(volumeNameOf(id)).query('fate', { type: 'fate', id })
+  if (isRemoved || trashed)
+    return { liveBytes: 0, snapshotBytes: 0, trash: trashed ? [{ id: 'volume', ...trashed }] : [] }
   const [live, snapshots] = [new Map<number, number>(), new Map<number, number>()]
   const entries = new Map<number, { readonly ageMs: number; readonly objects: Map<number, number> }>()
   for (let from: string | undefined = ''; from !== undefined;) {

@@ -47,8 +47,29 @@ export async function releaseTrash(
   const keepsLast = offers.some((offer) => offer.id !== host.self)
   const sender = { id, by: host.self, atMs: Math.floor(host.runtime.wallMs) }
   for (let from = 0; from < entries.length; from += UNDELETED_COUNT_MAX) {
-    const ids = entries.slice(from, from + UNDELETED_COUNT_MAX).map((entry) => entry.id)
+    const ids = entries.slice(from, from + UNDELETED_COUNT_MAX).flatMap((one) => (one.id === 'volume' ? [] : one.id))
     await volume.execute('done', { type: 'release-trash', ...sender, ids, keepsLast })
   }
   host.log.info({ volume: id, entriesCount: entries.length }, 'gave up copies of the trash to make room')
+}
+
+/**
+ * Gives up this store's copies of a trashed volume, and returns whether it may delete them. Nothing repairs such a
+ * volume, so a draining store keeps a last copy until the volume is purged.
+ */
+export async function releaseVolume(
+  { host, volumes }: Dependencies,
+  id: VolumeId,
+  { keepsLast }: { readonly keepsLast: boolean },
+): Promise<boolean> {
+  const command = {
+    type: 'release-volume',
+    id,
+    by: host.self,
+    atMs: Math.floor(host.runtime.wallMs),
+    keepsLast,
+  } as const
+  const { isReleased } = await volumes.of(volumeNameOf(id)).execute('released', command)
+  if (isReleased) host.log.info({ volume: id }, 'gave up the copies of a removed volume to make room')
+  return isReleased
 }

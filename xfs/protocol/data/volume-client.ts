@@ -18,6 +18,7 @@ import {
   type CatalogQuery,
   type CatalogReply,
   type Health,
+  type TrashedVolume,
 } from '../catalog/index.ts'
 import { catalogUnreachable, describeDownNodes, findLeaderless, listDownNodes } from './availability.ts'
 import type { DataHost } from './data-host.ts'
@@ -270,6 +271,16 @@ export class Volume {
     })
     const late = this.#host.sleep(RENEW_MS).then(() => before)
     return Promise.race([renewed, late])
+  }
+
+  /** Lists the removed volumes with this name that can be restored, oldest first. */
+  async listTrashed(): Promise<readonly TrashedVolume[]> {
+    try {
+      return (await this.query('trashed-volumes', { type: 'trashed-volumes' })).volumes
+    } catch (thrown) {
+      if (asRoostError(thrown).code === 'VOLUME_NOT_FOUND') return []
+      throw thrown
+    }
   }
 
   /** Returns false if the volume was removed or cannot be found. */

@@ -19,6 +19,7 @@ import {
   SECRET_BYTES,
   type CatalogCommand,
   type CatalogHost,
+  type TrashedVolume,
   type Tuning,
 } from '../catalog/index.ts'
 import { volumeNameOf, type VolumeId } from '../objects.ts'
@@ -202,6 +203,31 @@ export class Volumes {
     const names = await this.#host.groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS })
     const exists = await Promise.all(names.map((name) => this.of(name).exists()))
     return names.filter((_, at) => exists[at])
+  }
+
+  /** Lists the removed volumes that can be restored, and the names whose catalogs do not answer. */
+  async listTrashed(): Promise<{ found: (TrashedVolume & { name: string })[]; unreachable: string[] }> {
+    const { groups } = this.#host
+    const hosted = groups.list().flatMap(({ kind, name }) => (kind === VOLUMES_KIND ? name : []))
+    const names = [...new Set([...hosted, ...(await groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS }))])].sort()
+    const lists = await Promise.all(
+      names.map((name) =>
+        this.of(name)
+          .listTrashed()
+          .catch(() => undefined),
+      ),
+    )
+    return {
+      found: names.flatMap((name, at) => lists[at]?.map((one) => ({ ...one, name })) ?? []),
+      unreachable: names.filter((_, at) => !lists[at]),
+    }
+  }
+
+  /** Returns the catalogs that this node leads and that have trashed volumes. */
+  ledWithTrashed(): readonly { readonly volume: Volume; readonly catalog: Catalog }[] {
+    return [...this.#newest].flatMap(([name, catalog]) =>
+      catalog.rows.trashed.size > 0 && this.of(name).group?.role === 'leader' ? { volume: this.of(name), catalog } : [],
+    )
   }
 
   /** Lists every volume that there is a trace of, with or without a leader, and checks whether its catalog answers. */

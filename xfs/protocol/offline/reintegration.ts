@@ -128,7 +128,7 @@ export class Reintegration {
 
   async #isRemoved(): Promise<boolean> {
     const { name, header } = this.#source
-    if (await this.#dependencies.collector.isRemoved(header.volume)) return true
+    if (await this.#dependencies.collector.isRemoved(header.volume, { orTrashed: true })) return true
     if ((await this.#volume().info()).id === header.volume) return false
     throw new RoostError('CONFLICT', `another volume has the name ${name}, and the first is not known to be removed`)
   }

@@ -78,7 +78,7 @@ async function recordName(volume: VolumeSession, bucket: string, isNew: boolean)
 
 export async function deleteBucket(call: Call): Promise<Reply> {
   const { volume, info } = await Bucket.open(call)
-  await volume.execute('done', { type: 'remove-volume', id: info.id, ifEmpty: true })
+  await volume.execute('trashed-volumes', { type: 'trash-volume', id: info.id, ifEmpty: true })
   return { status: 204 }
 }
 

@@ -72,6 +72,18 @@ class Lab {
     await this.do((daemon) => sessionOf(daemon, name).execute('done', { type: 'remove-volume', id }), at)
   }
 
+  /** Removes a volume as a user would. Its data still counts as live. */
+  async trash(name: string, trashMs: number): Promise<void> {
+    await this.do(async (daemon) => {
+      await sessionOf(daemon, name).execute('done', { type: 'set-policy', trashMs })
+      await sessionOf(daemon, name).execute('trashed-volumes', { type: 'trash-volume', id: this.live.get(name)! })
+    })
+  }
+
+  restore(name: string, id: string): Promise<unknown> {
+    return this.do((daemon) => sessionOf(daemon, name).execute('done', { type: 'restore-volume', id }))
+  }
+
   dissolve(name: string, at?: PeerId): Promise<unknown> {
     return this.do(
       ({ volumes, self }) => volumes.of(name).execute('done', { type: 'dissolve', by: self, atMs: 1, removedCount: 1 }),
@@ -128,6 +140,61 @@ test('the quota of a dissolved volume is free again', async () => {
   await lab.sim.run(40_000)
   expect(lab.catalogs).toEqual([])
   await lab.make('b')
+})
+
+test('stores keep a removed volume until its trash time has passed', async () => {
+  const lab = new Lab()
+  const { store } = await lab.make('a')
+  await lab.trash('a', 200_000)
+  await lab.sim.run(150_000)
+  await lab.do(({ collector }) => collector.collect(0), store)
+  expect(await lab.do(({ volumes }) => volumes.probeAll())).toMatchObject({ volumes: [] })
+  expect(await lab.do(({ volumes }) => volumes.listTrashed(), store)).toMatchObject({ found: [{ name: 'a' }] })
+  expect(lab.storedAt(store)).toEqual([lab.live.get('a')])
+  lab.live.delete('a')
+  await lab.sim.run(120_000)
+  await lab.do(({ collector }) => collector.collect(), store)
+  expect([lab.catalogs, lab.storedAt(store)]).toEqual([[], []])
+})
+
+test('a node with too many replica groups purges its oldest removed volume', async () => {
+  const lab = new Lab({ crowdedCount: 1 })
+  for (const name of ['a', 'b']) await lab.make(name)
+  await lab.trash('a', 3_600_000)
+  lab.live.delete('a')
+  await lab.sim.run(30_000)
+  expect(lab.catalogs).toEqual(['volume.b'])
+})
+
+test('a store that is over its offer gives up a removed volume, which is restored from the others', async () => {
+  const lab = new Lab()
+  const { store } = await lab.make('a')
+  await lab.sim.run(1_000)
+  await lab.trash('a', 3_600_000)
+  const id = lab.live.get('a')!
+  lab.live.delete('a')
+  await lab.do(({ reclaimer }) => reclaimer.reclaim({ isWriteWaiting: false }), store)
+  expect(lab.storedAt(store)).toEqual([id])
+  lab.machines.get(store)!.disk.capacityBytes = 0
+  await lab.do(({ reclaimer }) => reclaimer.reclaim({ isWriteWaiting: false }), store)
+  expect(lab.storedAt(store)).toEqual([])
+  await lab.restore('a', id)
+  const file = await lab.do((daemon) => sessionOf(daemon, 'a').query('file', { type: 'open', place: { path: '/f' } }))
+  expect(file.stores.toSorted()).toEqual(lab.ids.filter((one) => one !== store).sort())
+})
+
+test("a removed volume takes none of its owner's quota, and needs it to be restored", async () => {
+  const lab = new Lab({})
+  await lab.quotas.change({ groups: new Map([['lab', lab.ids]]) })
+  await lab.quotas.createLedger(lab.ids[0]!)
+  await lab.quotas.set({ group: 'lab' }, { storageBytes: 1_000 })
+  await lab.make('a')
+  await lab.trash('a', 3_600_000)
+  await lab.make('b')
+  await expect(lab.restore('a', lab.live.get('a')!)).rejects.toMatchObject({ code: 'EDQUOT' })
+  await lab.remove('b')
+  await lab.restore('a', lab.live.get('a')!)
+  await expect(lab.make('c')).rejects.toMatchObject({ code: 'EDQUOT' })
 })
 
 async function sleepThrough(isNameReused: boolean): Promise<void> {

@@ -26,6 +26,7 @@ const VOLUME_WIDE: ReadonlySet<string> = new Set([
   'resolve-conflict',
   'set-policy',
   'trash',
+  'trash-volume',
   'undelete',
 ])
 

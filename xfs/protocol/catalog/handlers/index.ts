@@ -40,3 +40,12 @@ export { purgeTrash, undelete } from './undelete-command.ts'
 export { archiveFiles, requireArchiveNode, unarchiveChunks } from './archive-commands.ts'
 export { listForArchive, readArchiveBlock } from './archive-queries.ts'
 export { requireNoWriter } from './writers.ts'
+export {
+  admitForTrashed,
+  applyToTrashed,
+  isForTrashed,
+  listTrashedVolumes,
+  trashedShareOf,
+  trashedState,
+  trashVolume,
+} from './trashed-volumes.ts'

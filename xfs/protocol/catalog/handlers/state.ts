@@ -134,6 +134,11 @@ export class CatalogState {
   requireVolume(): Volume {
     if (this.volume) return this.volume
     this.requireUndissolved()
+    const [id] = this.rows.trashed.keys()
+    if (id !== undefined)
+      throw new RoostError('VOLUME_NOT_FOUND', 'this volume was removed', {
+        hint: `its owner can bring it back with \`roost fs restore-volume ${volumeNameOf(id)}\``,
+      })
     if (this.rows.removed.size > 0) throw new RoostError('VOLUME_NOT_FOUND', 'this volume was removed')
     throw new RoostError('CONFLICT', 'this volume is still being created', { hint: 'try again in a moment' })
   }
@@ -147,6 +152,11 @@ export class CatalogState {
     const nextInode = volume.nextInode + generationsCount * SKIPPED_INODES_COUNT
     this.rows.volume.set('', { ...volume, serial, nextInode })
     return serial
+  }
+
+  /** The size that counts against the owner's quota: files, versions that only snapshots keep, and allowances. */
+  get chargedBytes(): number {
+    return (this.volume?.usedBytes ?? 0) + this.maps.keptBytes + this.rows.mounts.allowancesBytes
   }
 
   requireVolumeOwner(by: number): Volume {

@@ -189,23 +189,29 @@ export function restoreQuorum(state: CatalogState): CatalogReply {
   return { type: 'done' }
 }
 
-export function removeVolume(
+export function requireRemovableVolume(
   state: CatalogState,
-  { id, ifEmpty, atMs }: CommandOf<'remove-volume'>,
+  { id, ifEmpty }: CommandOf<'remove-volume' | 'trash-volume'>,
   by: number,
-): CatalogReply {
-  if (state.requireVolumeOwner(by).id !== id)
+): Volume {
+  const volume = state.requireVolumeOwner(by)
+  if (volume.id !== id)
     throw new RoostError('CONFLICT', `volume ${id} has been replaced by another volume with the same name`)
   if (ifEmpty && (!state.tree.isEmpty(ROOT) || state.rows.snapshots.size > 0))
     throw new RoostError('ENOTEMPTY', `volume ${volumeNameOf(id)} still has files, directories or snapshots`)
+  return volume
+}
+
+export function removeVolume(state: CatalogState, command: CommandOf<'remove-volume'>, by: number): CatalogReply {
+  requireRemovableVolume(state, command, by)
   state.rows.clear()
   state.forget()
-  state.rows.removed.set(id, atMs)
+  state.rows.removed.set(command.id, command.atMs)
   return { type: 'done' }
 }
 
 export function dissolveCatalog(state: CatalogState, { atMs, removedCount }: CommandOf<'dissolve'>): CatalogReply {
-  if (state.volume || state.rows.removed.size !== removedCount)
+  if (state.volume || state.rows.trashed.size > 0 || state.rows.removed.size !== removedCount)
     throw new RoostError('CONFLICT', 'the catalog is in use')
   state.rows.dissolved.set('', atMs)
   return { type: 'done' }
@@ -225,7 +231,8 @@ export function authorizeNode(
   { by, word }: CommandOf<'vouch'>,
   context: Pick<ApplyContext, 'peer' | 'atMs'>,
 ): CatalogReply {
-  state.authorizations.take(word, by, { name: volumeNameOf(state.requireVolume().id), ...context }, state.host)
+  const [id = state.requireVolume().id] = state.rows.trashed.keys()
+  state.authorizations.take(word, by, { name: volumeNameOf(id), ...context }, state.host)
   return { type: 'done' }
 }
 
