@@ -133,8 +133,8 @@ export class DaemonGroups {
       create: (kind, name, options) =>
         this.#creations.run(applicationOf({ kind, name }), () => this.#create({ kind, name }, options?.members ?? [])),
       client: (kind, name, reply, options) =>
-        this.#client({ kind: checkName(kind), name: checkName(name) }, reply, options?.onReplaced),
-      find: (kind, { timeoutMs, onIncomplete }) => this.#find(checkName(kind), timeoutMs, onIncomplete),
+        this.#client({ kind: checkName(kind), name: checkName(name) }, reply, options),
+      find: (kind, options) => this.#find(checkName(kind), options),
       list: () => this.list(),
       recovery: this.recovery,
       dissolution: this.#dissolution,
@@ -252,7 +252,7 @@ export class DaemonGroups {
   #client<Command, Reply, Query>(
     name: GroupId,
     reply: Shape<Reply>,
-    onReplaced?: () => void,
+    options: Parameters<Groups['client']>[3],
   ): GroupAsker<Command, Reply, Query> {
     const fullName = applicationOf(name)
     return new NamedGroup(name, {
@@ -260,7 +260,7 @@ export class DaemonGroups {
       applications: this.#parts.applications,
       local: this.#replicas,
       reply,
-      onReplaced,
+      ...options,
       dissolution: this.#dissolution,
       onSingleCopy: this.#parts.onSingleCopy,
       missingVoters: (group) =>
@@ -272,14 +272,20 @@ export class DaemonGroups {
     })
   }
 
-  async #find(kind: string, timeoutMs: number, onIncomplete?: () => void): Promise<readonly string[]> {
+  async #find(
+    kind: string,
+    { timeoutMs, onIncomplete, onShared }: Parameters<Groups['find']>[1],
+  ): Promise<readonly string[]> {
     const { applications, isComplete } = await this.#parts.applications.find(`regexp("^${kind}[.]", Name)`, {
       count: FOUND_COUNT_MAX,
       timeoutMs,
     })
     if (!isComplete) onIncomplete?.()
-    const ids = applications.map(({ attributes }) => parseGroupId(String(attributes[GROUP_ATTRIBUTE])))
-    return [...new Set(ids.flatMap((id) => (id?.kind === kind ? [id.name] : [])))].sort()
+    const ids = new Set(applications.map(({ attributes }) => String(attributes[GROUP_ATTRIBUTE])))
+    const ofKind = [...ids].filter((id) => parseGroupId(id)?.kind === kind)
+    const byName = Map.groupBy(ofKind, (id) => splitGroupId(id).name)
+    for (const [name, shared] of byName) if (shared.length > 1) onShared?.(name, shared)
+    return [...byName.keys()].sort()
   }
 
   async #create(named: GroupId, members: readonly PeerId[]): Promise<string> {

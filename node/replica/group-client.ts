@@ -27,6 +27,8 @@ export interface GroupAskerDependencies<Reply> {
   readonly dissolution: GroupDissolution
   /** Set if the name can pass to another group; see `Groups.client`. */
   readonly onReplaced?: (() => void) | undefined
+  /** The group to ask, if several have the name. */
+  readonly id?: string | undefined
   /** Returns the group's id if this node has a replica of it. */
   readonly ownId: () => string | undefined
   /** Returns the names of the voters whose absence leaves a group without a quorum, as far as this node knows. */
@@ -75,7 +77,7 @@ export class NamedGroup<Command, Reply, Query> implements GroupAsker<Command, Re
     options: AskOptions,
     ask: (client: GroupClient<Command, Reply, Query>, left: AskOptions) => Promise<Result>,
   ): Promise<Result> {
-    const successor = this.#dependencies.rebuild()?.successor
+    const successor = this.#dependencies.rebuild()?.successor ?? this.#dependencies.id
     if (successor !== this.#successor) {
       this.#successor = successor
       this.#client = successor === undefined ? undefined : this.#clientOf(successor)

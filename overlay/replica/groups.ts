@@ -33,21 +33,27 @@ export interface Groups {
   create(kind: string, name: string, options?: { readonly members?: readonly PeerId[] }): Promise<string>
   /**
    * Returns a client for the named group. `reply` validates the service's replies. With `onReplaced`, a client whose
-   * group has been dissolved or succeeded by another calls it, fails the request, and resolves the name again.
+   * group has been dissolved or succeeded by another calls it, fails the request, and resolves the name again. With
+   * `id`, it asks only that one of the groups that share the name.
    */
   client<Command, Reply, Query = Command>(
     kind: string,
     name: string,
     reply: (value: unknown, path: string) => Reply,
-    options?: { readonly onReplaced?: () => void },
+    options?: { readonly onReplaced?: () => void; readonly id?: string },
   ): GroupAsker<Command, Reply, Query>
   /**
    * Returns the sorted names of the groups of a kind that have a leader and are found before the timeout. Calls
-   * `onIncomplete` first if part of the directory was not read, in which case other groups may exist.
+   * `onIncomplete` first if part of the directory was not read, in which case other groups may exist. Calls
+   * `onShared` first for each name that several groups have.
    */
   find(
     kind: string,
-    options: { readonly timeoutMs: number; readonly onIncomplete?: () => void },
+    options: {
+      readonly timeoutMs: number
+      readonly onIncomplete?: () => void
+      readonly onShared?: (name: string, ids: readonly string[]) => void
+    },
   ): Promise<readonly string[]>
   /** The replicas that this node has open. */
   list(): readonly GroupState[]

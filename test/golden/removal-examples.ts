@@ -25,6 +25,7 @@ export function removalProtocols(by: PeerId) {
       'trashed-volumes': {
         type: 'trashed-volumes',
         volumes: [{ id, owner: by, atMs, trashMs: 1_000, usedBytes: 5, trashBytes: 0 }],
+        current: { id: 'home-111111111111', owner: by, createdMs: atMs },
       },
       released: { type: 'released', isReleased: true },
       fate: { type: 'fate', isRemoved: false, trashed: { ageMs: 1, bytes: 5 } },

@@ -59,6 +59,11 @@ export function volumeNameOf(id: VolumeId): string {
   return id.replace(/-[0-9a-f]{12}$/, '')
 }
 
+/** Returns the name by which a volume is reached while another has its name too; see data/name-clashes.ts. */
+export function derivedNameOf(id: VolumeId): string {
+  return `${volumeNameOf(id).slice(0, 17)}-${id.slice(-6)}`
+}
+
 /** Returns an object name if it is valid, and throws `USAGE` otherwise. Only validated names may reach the disk. */
 export function checkObjectName(name: ObjectName): ObjectName {
   if (isVolumeId(name.volume) && isObjectHash(name.hash)) return name

@@ -22,6 +22,8 @@ export const KEY_HEADER = 'roost-volume-key'
 export const STALE_HEADER = 'roost-stale'
 /** The response header that marks an answer from this node's own branch of a volume. */
 const OFFLINE_HEADER = 'roost-offline'
+/** The response header that says that another volume has the requested name too. */
+const SHARED_NAME_HEADER = 'roost-shared-name'
 const STATEMENT_HEADER_CHARS_MAX = 8_192
 
 /** The size of the cache of parsed requests. The oldest entry is evicted first. */
@@ -36,7 +38,10 @@ export class Members {
   /** Parsed signed requests. A command sends the same one with every call, so its signer is only verified once. */
   readonly #read = new BoundedMap<string, SignedStatement>(READ_COUNT_MAX)
 
-  constructor(trust: Trust, runtime: Pick<Runtime, 'self' | 'wallMs'>) {
+  readonly #isShared: ((name: string) => boolean) | undefined
+
+  constructor(trust: Trust, runtime: Pick<Runtime, 'self' | 'wallMs'>, isShared?: (name: string) => boolean) {
+    this.#isShared = isShared
     this.#trust = trust
     this.#runtime = runtime
   }
@@ -44,6 +49,7 @@ export class Members {
   /** Returns the member who signed the request, or the local caller's member for an unsigned one. */
   memberOf(volume: string, context: Context<RouteBindings>): Member {
     const member = this.#authenticate(volume, context)
+    if (this.#isShared?.(volume)) context.res.headers.set(SHARED_NAME_HEADER, 'true')
     return acceptsStale(context) ? { ...member, isStale: true } : { ...member, onOffline: () => markOffline(context) }
   }
 

@@ -43,6 +43,7 @@ import { startTransport } from '../transport/index.ts'
 import { asRoutes } from './app.ts'
 import { archiveRoutes, Archives, readArchives, RemoteArchives } from './archives/index.ts'
 import { BranchFiles } from './branch-files.ts'
+import { checkNames, nameWarnings } from './clash-reports.ts'
 import { checkDisks, openDisks } from './disks.ts'
 import { gridFiles } from './granted-volume.ts'
 import { Files } from './files.ts'
@@ -156,6 +157,7 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const conflicts = new ConflictWatch(pollingHost, volumes, () => pluginHost.trust.user)
   for (const loop of [reclaimer, dissolver, merges, conflicts]) void loop.run()
   void offline.recordFormerConflicts((volume) => signAsUser(pluginHost, volume))
+  void volumes.clashes.run(() => volumes.isInUse)
   const firstComparison = setTimeout(() => {
     // A leader forgets the losses when it restarts.
     if (volumes.localReplicas().length > 0 || disks.all.some(({ problem }) => problem)) compare()
@@ -181,7 +183,9 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
   const archives = new Archives({ ...fileAccess, host: pluginHost, stores }, configured)
   const remote = new RemoteArchives(pluginHost)
   const transfers = await Transfers.open({ host: pluginHost, files, archives }, join(pluginHost.dataDir, 'transfers'))
-  const members = new Members(pluginHost.trust, pluginHost.runtime)
+  const members = new Members(pluginHost.trust, pluginHost.runtime, (name) =>
+    volumes.clashes.list().some((one) => one.name === name),
+  )
   const parcels = new ParcelWriter({ ...fileAccess, stores })
   const mounts = await serveMounts({ ...fileAccess, stores, members, parcels }, pluginHost.dataDir)
   const s3 = await lazyGateway(pluginHost, {
@@ -235,8 +239,18 @@ export async function startFiles(pluginHost: Host): Promise<RunningPlugin> {
       ],
       transport.routes,
     ),
-    checks: () => [...checkDisks(disks), ...s3.checks(), ...mounts.checks(), ...checkOfflineWork(offline)],
-    warnings: () => [...offlineWarnings(offline), ...conflictWarnings(conflicts)],
+    checks: () => [
+      ...checkDisks(disks),
+      ...s3.checks(),
+      ...mounts.checks(),
+      ...checkOfflineWork(offline),
+      ...checkNames(pluginHost, volumes.clashes.list()),
+    ],
+    warnings: () => [
+      ...offlineWarnings(offline),
+      ...conflictWarnings(conflicts),
+      ...nameWarnings(volumes.clashes.list()),
+    ],
     gridChecks: async () =>
       (await Promise.all([checkVolumes(volumes, repair, stores), checkConflicts(conflicts)])).flat(),
     async stop() {

@@ -16,9 +16,11 @@ const READERS: ReadonlySet<string> = new Set([
   'mount',
 ])
 
+const SHARED_NAME_WARNING = 'several volumes have this name, and the oldest was used; see `roost doctor`'
+
 /**
  * Calls `register`, and adds `--stale` to the commands that read. With it, their requests and output say so. Without it,
- * the output of any command says if it has worked offline.
+ * the output of any command says if it has worked offline, or used a name that several volumes have.
  */
 export function withStaleOption(
   fs: Command,
@@ -34,6 +36,11 @@ export function withStaleOption(
     const { markingOutput } = await import('../../../lib/terminal/index.ts')
     const { OFFLINE_WARNING: warning } = await import('../../protocol/index.ts')
     current = markingOutput(context, { header: 'roost-offline', field: 'isOffline', warning })
+    current = markingOutput(current, {
+      header: 'roost-shared-name',
+      field: 'isNameShared',
+      warning: SHARED_NAME_WARNING,
+    })
   })
   for (const command of fs.commands.filter((one) => READERS.has(one.name())))
     command

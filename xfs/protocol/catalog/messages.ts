@@ -102,6 +102,7 @@ export const catalogCommand = shape.union({
     /** Identifies the key of an encrypted volume. It cannot be changed later. */
     keyId: shape.optional(shape.bytes(KEY_ID_BYTES)),
     ...tuning,
+    createdMs: shape.optional(number),
     isAttested: shape.optional(shape.boolean),
     /** Closes the root to other members. If absent, they can read it. */
     isPrivate: shape.optional(shape.boolean),
@@ -139,8 +140,8 @@ export const catalogCommand = shape.union({
   recall: shape.record(by),
   /** Invalidates all capabilities issued so far. */
   revoke: shape.record(by),
-  /** Authorises the sending node to act for `by`, who has signed the request. */
-  vouch: shape.record({ ...by, word: signedAuthorizationShape }),
+  /** Authorises the sending node to act for `by`, who has signed the volume's name or, with `isDerived`, its derived name. */
+  vouch: shape.record({ ...by, word: signedAuthorizationShape, isDerived: shape.optional(shape.boolean) }),
   /** Authorises the sending node to act for `by`, based on a volume grant. An expired one needs a `renewal`. */
   borrow: shape.record({ ...by, loan: volumeGrantShape, renewal: shape.optional(shape.bytes(16_384)) }),
   ...treeCommands(by),

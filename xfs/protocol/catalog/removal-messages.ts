@@ -34,8 +34,11 @@ const trashedVolume = shape.record({
 export type TrashedVolume = ShapeOf<typeof trashedVolume>
 
 export const removalReplies = {
-  /** Oldest first. */
-  'trashed-volumes': shape.record({ volumes: shape.list(trashedVolume, TRASHED_COUNT_MAX) }),
+  /** Oldest first. `current` is the volume that has the name now. */
+  'trashed-volumes': shape.record({
+    volumes: shape.list(trashedVolume, TRASHED_COUNT_MAX),
+    current: shape.optional(shape.record({ id, owner: shape.peerId, createdMs: number })),
+  }),
   /** `isReleased` allows the store to delete its objects of the volume. */
   released: shape.record({ isReleased: shape.boolean }),
 }

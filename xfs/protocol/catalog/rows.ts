@@ -92,6 +92,8 @@ export interface Volume extends Tuning {
   readonly hasClosedFiles?: boolean
   /** Set while rebalancing is pending. */
   readonly isUneven?: boolean
+  /** The Unix time of its creation. Recorded from format 8 on. */
+  readonly createdMs?: number
   /** When a trashed volume was removed, in Unix time and in group time. */
   readonly removal?: { readonly atMs: number; readonly groupMs: number }
 }
@@ -257,6 +259,7 @@ const volume = shape.record({
   hasClosedFiles: shape.optional(shape.boolean),
   isUneven: shape.optional(shape.boolean),
   hasSurplus: shape.optional(shape.boolean),
+  createdMs: shape.optional(number),
   removal: shape.optional(shape.record({ atMs: number, groupMs: shape.real })),
 })
 export const unixShape = shape.record({

@@ -1,6 +1,6 @@
 import { runTask, type Quotas } from '../../../overlay/index.ts'
 import type { Catalog } from '../catalog/index.ts'
-import { volumeNameOf, type VolumeId } from '../objects.ts'
+import type { VolumeId } from '../objects.ts'
 import { Allowance } from './allowance.ts'
 import type { DataHost } from './data-host.ts'
 import type { Volumes } from './volumes.ts'
@@ -12,10 +12,10 @@ const CHECK_MS = 1_000
 export class Allowances {
   readonly #host: DataHost
   readonly #quotas: Quotas
-  readonly #volumes: Pick<Volumes, 'of' | 'catalogs'>
+  readonly #volumes: Pick<Volumes, 'ofId' | 'catalogs'>
   readonly #allowances = new Map<VolumeId, Allowance>()
 
-  constructor(host: DataHost, quotas: Quotas, volumes: Pick<Volumes, 'of' | 'catalogs'>) {
+  constructor(host: DataHost, quotas: Quotas, volumes: Pick<Volumes, 'ofId' | 'catalogs'>) {
     this.#host = host
     this.#quotas = quotas
     this.#volumes = volumes
@@ -44,7 +44,7 @@ export class Allowances {
     const ids = this.#volumes.catalogs.flatMap((catalog) => catalog.volumeIds.map((id) => [id, catalog] as const))
     // A reopened replica comes later in the list, and replaces its predecessor.
     for (const [id, catalog] of new Map(ids))
-      if (this.#volumes.of(volumeNameOf(id)).group?.role === 'leader') this.#get(id, catalog).report()
+      if (this.#volumes.ofId(id).group?.role === 'leader') this.#get(id, catalog).report()
   }
 
   #get(id: VolumeId, catalog: Catalog): Allowance {
@@ -52,7 +52,7 @@ export class Allowances {
     if (known?.isCurrent && known.catalog === catalog) return known
     known?.retire()
     const allowance = new Allowance(
-      { host: this.#host, quotas: this.#quotas, volume: this.#volumes.of(volumeNameOf(id)), catalog },
+      { host: this.#host, quotas: this.#quotas, volume: this.#volumes.ofId(id), catalog },
       id,
     )
     this.#allowances.set(id, allowance)

@@ -1,6 +1,6 @@
 import { BoundedMap, BoundedSet, type Crypto, type PeerId } from '../../../overlay/index.ts'
 import { capabilityShape, checkCapability, denied, UNKNOWN_SIGNER, type Capability } from '../capability.ts'
-import { volumeNameOf, type VolumeId } from '../objects.ts'
+import type { VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { CheckCapability } from './objects.ts'
 import type { ReplyOf, Volume } from './volume-client.ts'
@@ -49,7 +49,7 @@ export class Capabilities {
     const { signer, volume, epoch = 0 } = capability
     const { self } = this.#host.runtime
     // A branch has checked the member's rights. Only this node can sign for it, and only this store accepts that.
-    if (caller === self && signer === self && this.#volumes.of(volumeNameOf(volume)).hasBranch) return
+    if (caller === self && signer === self && this.#volumes.ofId(volume).hasBranch) return
     const isStale = capability.isStale === true && right === 'read'
     let known = await this.#signersOf(volume, SIGNERS_MS, isStale)
     if (!known.signers.includes(signer)) known = await this.#signersOf(volume, RETRY_MS, isStale)
@@ -84,7 +84,7 @@ export class Capabilities {
    * Fetches a volume's signers. A new volume with the same name has a different id and cannot answer for the old one.
    */
   async #ask(volume: VolumeId, isStale: boolean): Promise<Signers> {
-    const catalog = this.#volumes.of(volumeNameOf(volume))
+    const catalog = this.#volumes.ofId(volume)
     const { id, signers, epoch = 0 } = await (isStale ? this.#askAnyReplica(catalog) : signersOf(catalog))
     if (id !== volume) throw denied(volume, 'the volume no longer exists')
     if (!isStale) await this.#witnesses?.remember(volume, signers)

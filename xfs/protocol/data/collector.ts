@@ -27,7 +27,7 @@ const COLLECT_MS = 3_600_000
 export interface CollectorDependencies {
   readonly host: Pick<DataHost, 'runtime' | 'log' | 'sleep'>
   readonly store: ObjectStore
-  readonly volumes: Pick<Volumes, 'of' | 'list'>
+  readonly volumes: Pick<Volumes, 'of' | 'ofId' | 'list'>
   readonly losses: Losses
   readonly witnesses?: Witnesses
 }
@@ -116,7 +116,7 @@ export class Collector {
     volume: VolumeId,
     from: string,
   ): Promise<{ readonly missingCount: number; readonly next: string | undefined }> {
-    const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
+    const catalog = this.#dependencies.volumes.ofId(volume)
     if ((await catalog.info()).id !== volume) throw new RoostError('VOLUME_NOT_FOUND', `volume ${volume} was removed`)
     const { hashes, next } = await catalog.query('held', { type: 'held', from })
     return { missingCount: await this.#reportMissing(volume, hashes), next }
@@ -136,7 +136,7 @@ export class Collector {
   async #deleteUnreferenced(volume: VolumeId, wanted: NumberSet, orphanMs: number): Promise<void> {
     const { store, host, volumes } = this.#dependencies
     const { runtime } = host
-    if (volumes.of(volumeNameOf(volume)).mayHoldSetAside() || !(await this.isFullyReplicated(volume))) return
+    if (volumes.ofId(volume).mayHoldSetAside() || !(await this.isFullyReplicated(volume))) return
     let removedCount = 0
     for await (const name of store.names(volume)) {
       const key = `${volume}/${name.hash}`
@@ -160,7 +160,7 @@ export class Collector {
     const { store, host, witnesses } = this.#dependencies
     if (!(await this.isRemoved(volume))) return false
     // The branch's files must first be copied to recovered files.
-    if (this.#dependencies.volumes.of(volumeNameOf(volume)).hasBranch) return false
+    if (this.#dependencies.volumes.ofId(volume).hasBranch) return false
     for await (const name of store.names(volume)) await store.delete(name)
     host.log.info({ volume }, 'deleted the remaining objects of a removed volume')
     await witnesses?.forget(volume)
@@ -175,7 +175,7 @@ export class Collector {
     const { volumes, witnesses } = this.#dependencies
     if (await witnesses?.hasSeenRemoval(volume)) return true
     try {
-      const fate = await volumes.of(volumeNameOf(volume)).query('fate', { type: 'fate', id: volume })
+      const fate = await volumes.ofId(volume).query('fate', { type: 'fate', id: volume })
       if (fate.isRemoved || fate.trashed) return fate.isRemoved || orTrashed
       if (await this.#isCurrent(volume)) return false
     } catch (thrown) {
@@ -188,7 +188,7 @@ export class Collector {
   /** Reports whether the volume still has its name, and if so records its catalog's replicas. */
   async #isCurrent(volume: VolumeId): Promise<boolean> {
     const { volumes, witnesses, store } = this.#dependencies
-    const { id, signers } = await volumes.of(volumeNameOf(volume)).query('signers', { type: 'signers' })
+    const { id, signers } = await volumes.ofId(volume).query('signers', { type: 'signers' })
     if (id !== volume) return false
     if ((await store.volumes()).includes(volume)) await witnesses?.remember(volume, signers)
     return true
@@ -204,7 +204,7 @@ export class Collector {
 
   /** Reports whether a recent health report shows the volume as fully replicated. Sleeping stores count. */
   async isFullyReplicated(volume: VolumeId): Promise<boolean> {
-    const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
+    const catalog = this.#dependencies.volumes.ofId(volume)
     const [{ id, copiesCount }, { health }] = await Promise.all([
       catalog.query('volume', { type: 'volume' }),
       catalog.query('health', { type: 'health' }),
@@ -216,7 +216,7 @@ export class Collector {
 
   /** Returns the hash prefixes of the objects that the catalog expects on this node. */
   async #listExpected(volume: VolumeId, onPage?: (hashes: readonly string[]) => Promise<unknown>): Promise<NumberSet> {
-    const catalog = this.#dependencies.volumes.of(volumeNameOf(volume))
+    const catalog = this.#dependencies.volumes.ofId(volume)
     const { runtime } = this.#dependencies.host
     const untilMs = runtime.nowMs + READ_MS_MAX
     const wanted = new NumberSet()

@@ -80,7 +80,7 @@ export class Dissolver {
     this.#retryAtMs.set(catalog, runtime.nowMs + RETRY_MS)
     this.#pendingCount++
     try {
-      const [volume, sender] = [this.#volumes.of(name), { by: self, atMs: Math.floor(runtime.wallMs) }]
+      const [volume, sender] = [this.#volumes.ofReplica(name), { by: self, atMs: Math.floor(runtime.wallMs) }]
       const { removed, trashed } = catalog.rows
       const removedCount = removed.size + trashed.size
       if (trashed.size > 0) {

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../../overlay/index.ts'
-import { hashPrefixOf, volumeNameOf, type ObjectName, type VolumeId } from '../objects.ts'
+import { hashPrefixOf, type ObjectName, type VolumeId } from '../objects.ts'
 import type { Volumes } from './volumes.ts'
 
 /** The most losses that a leader remembers per volume: 1 TiB of data in about 50 MiB. Stores report the rest again. */
@@ -10,24 +10,24 @@ const REPORTS_COUNT_MAX = 1_048_576
  * and loses them on failover, so the collector checks again soon after each report.
  */
 export class Losses {
-  readonly #volumes: Pick<Volumes, 'of'>
+  readonly #volumes: Pick<Volumes, 'ofId'>
   #hasReports = false
 
-  constructor(volumes: Pick<Volumes, 'of'>) {
+  constructor(volumes: Pick<Volumes, 'ofId'>) {
     this.#volumes = volumes
   }
 
   /** Reports a lost object. Rejects if the catalog did not receive the report. */
   async report({ volume, hash }: ObjectName): Promise<void> {
     this.#hasReports = true
-    await this.#volumes.of(volumeNameOf(volume)).query('done', { type: 'damaged', hash })
+    await this.#volumes.ofId(volume).query('done', { type: 'damaged', hash })
   }
 
   /** Reports up to `HELD_COUNT_MAX` lost objects. */
   async reportAll(volume: VolumeId, [hash, ...more]: readonly string[]): Promise<void> {
     if (hash === undefined) return
     this.#hasReports = true
-    await this.#volumes.of(volumeNameOf(volume)).query('done', { type: 'damaged', hash, more })
+    await this.#volumes.ofId(volume).query('done', { type: 'damaged', hash, more })
   }
 
   /** Returns whether a loss has been reported since the last call. */

@@ -1,6 +1,6 @@
 import { asRoostError, BoundedMap, RoostError, Semaphore, runTask } from '../../../overlay/index.ts'
 import { RETENTION_MS_MAX } from '../catalog/index.ts'
-import { hashPrefixOf, OBJECT_BYTES_MAX, volumeNameOf, type ObjectName, type VolumeId } from '../objects.ts'
+import { hashPrefixOf, OBJECT_BYTES_MAX, type ObjectName, type VolumeId } from '../objects.ts'
 import type { Collector } from './collector.ts'
 import type { DataHost } from './data-host.ts'
 import type { ObjectStore } from './object-store.ts'
@@ -29,7 +29,7 @@ const DELETES_CONCURRENCY = 64
 export interface ReclaimerDependencies {
   readonly host: Pick<DataHost, 'self' | 'runtime' | 'nodes' | 'log' | 'sleep'>
   readonly store: ObjectStore
-  readonly volumes: Pick<Volumes, 'of'>
+  readonly volumes: Pick<Volumes, 'ofId'>
   readonly collector: Collector
   /** Returns how far the store is over what the machine's owner lends. Default: 0. */
   excessBytes?(): number
@@ -139,8 +139,8 @@ export class Reclaimer {
     const withTrash = new Set<VolumeId>()
     await this.#forEach(ids, async (id) => {
       const isRemoved = await collector.dropIfRemoved(id)
-      if (isRemoved || volumes.of(volumeNameOf(id)).mayHoldSetAside()) return
-      const { trashed } = await volumes.of(volumeNameOf(id)).query('fate', { type: 'fate', id })
+      if (isRemoved || volumes.ofId(id).mayHoldSetAside()) return
+      const { trashed } = await volumes.ofId(id).query('fate', { type: 'fate', id })
       if (trashed?.bytes === 0) return this.#deleteTrashed(id, spared, { keepsLast: true })
       if (trashed) return void withTrash.add(id)
       const { trashAgeMs } = await this.#purge(id, keptMs)
@@ -200,14 +200,14 @@ export class Reclaimer {
     const sender = { id, by: host.self, atMs: Math.floor(host.runtime.wallMs) }
     const command = { type: 'purge', ...sender, keptMs, trashKeptMs: RETENTION_MS_MAX } as const
     for (;;) {
-      const reply = await volumes.of(volumeNameOf(id)).execute('tidied', command)
+      const reply = await volumes.ofId(id).execute('tidied', command)
       if (reply.isAll) return reply
     }
   }
 
   async #deleteUnreferenced(id: VolumeId, spared: ReadonlySet<number>): Promise<void> {
     const { host, volumes, collector } = this.#dependencies
-    const volume = volumes.of(volumeNameOf(id))
+    const volume = volumes.ofId(id)
     const sender = { id, by: host.self, atMs: Math.floor(host.runtime.wallMs) }
     // A fence costs every writer a round of probes.
     if (!(await collector.hasUnreferenced(id))) return

@@ -1,5 +1,5 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import { volumeNameOf, type VolumeId } from '../objects.ts'
+import type { VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { ObjectStore } from './object-store.ts'
 import type { ReplyOf } from './volume-client.ts'
@@ -36,13 +36,13 @@ interface VolumeShare extends Pick<StoreSpace, 'liveBytes' | 'snapshotBytes'> {
 export async function measureStore(
   { log }: Pick<DataHost, 'log'>,
   store: ObjectStore,
-  volumes: Pick<Volumes, 'of'>,
+  volumes: Pick<Volumes, 'ofId'>,
 ): Promise<StoreSpace> {
   const shares: VolumeShare[] = []
   let isComplete = true
   const ids = await store.volumes()
   // A probe gives up on a catalog without a quorum much sooner than a query does.
-  const failures = await Promise.all(ids.map((id) => volumes.of(volumeNameOf(id)).probe()))
+  const failures = await Promise.all(ids.map((id) => volumes.ofId(id).probe()))
   for (const [at, id] of ids.entries())
     try {
       const failure = failures[at]
@@ -63,14 +63,14 @@ export async function measureStore(
 }
 
 /** Measures a volume's data on this node. */
-export async function measureVolume(volumes: Pick<Volumes, 'of'>, id: VolumeId): Promise<VolumeShare> {
-  const { isRemoved, trashed } = await volumes.of(volumeNameOf(id)).query('fate', { type: 'fate', id })
+export async function measureVolume(volumes: Pick<Volumes, 'ofId'>, id: VolumeId): Promise<VolumeShare> {
+  const { isRemoved, trashed } = await volumes.ofId(id).query('fate', { type: 'fate', id })
   if (isRemoved || trashed)
     return { liveBytes: 0, snapshotBytes: 0, trash: trashed ? [{ id: 'volume', ...trashed }] : [] }
   const [live, snapshots] = [new Map<number, number>(), new Map<number, number>()]
   const entries = new Map<number, { readonly ageMs: number; readonly objects: Map<number, number> }>()
   for (let from: string | undefined = ''; from !== undefined;) {
-    const page: ReplyOf<'uses'> = await volumes.of(volumeNameOf(id)).query('uses', { type: 'uses', from })
+    const page: ReplyOf<'uses'> = await volumes.ofId(id).query('uses', { type: 'uses', from })
     if (page.id !== id) throw new RoostError('VOLUME_NOT_FOUND', `volume ${id} was removed`)
     for (const { use, entry, prefixes, sizes } of page.uses) {
       if (entry && !entries.has(entry.id)) entries.set(entry.id, { ageMs: entry.ageMs, objects: new Map() })

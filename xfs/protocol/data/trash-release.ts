@@ -1,5 +1,5 @@
 import { UNDELETED_COUNT_MAX } from '../catalog/index.ts'
-import { volumeNameOf, type VolumeId } from '../objects.ts'
+import type { VolumeId } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import { measureVolume, type TrashShare } from './store-space.ts'
 import { Stores } from './stores.ts'
@@ -7,7 +7,7 @@ import type { Volumes } from './volumes.ts'
 
 interface Dependencies {
   readonly host: Pick<DataHost, 'self' | 'runtime' | 'nodes' | 'log'>
-  readonly volumes: Pick<Volumes, 'of'>
+  readonly volumes: Pick<Volumes, 'ofId'>
 }
 
 export interface ReleasableTrash extends TrashShare {
@@ -41,7 +41,7 @@ export async function releaseTrash(
   entries: readonly TrashShare[],
   { isDraining }: { readonly isDraining: boolean },
 ): Promise<void> {
-  const volume = volumes.of(volumeNameOf(id))
+  const volume = volumes.ofId(id)
   const { where } = await volume.info()
   const offers = isDraining ? await new Stores(host).matching(where).offers() : []
   const keepsLast = offers.some((offer) => offer.id !== host.self)
@@ -69,7 +69,7 @@ export async function releaseVolume(
     atMs: Math.floor(host.runtime.wallMs),
     keepsLast,
   } as const
-  const { isReleased } = await volumes.of(volumeNameOf(id)).execute('released', command)
+  const { isReleased } = await volumes.ofId(id).execute('released', command)
   if (isReleased) host.log.info({ volume: id }, 'gave up the copies of a removed volume to make room')
   return isReleased
 }

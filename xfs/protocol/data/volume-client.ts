@@ -66,7 +66,18 @@ export interface OfflineRouter {
   describeUnmerged(): string | undefined
 }
 
+/** One of the catalogs that share a name; see name-clashes.ts. */
+export interface Route {
+  readonly name: string
+  readonly group: string
+  /** Set if this node must not use the name. */
+  readonly refusal?: RoostError
+}
+
+type CatalogAsker = GroupAsker<CatalogCommand, CatalogReply, CatalogQuery> | StaleCatalog
+
 interface VolumeParts {
+  readonly clashes?: { routeOf(name: string): Route | undefined; search(): Promise<void> }
   readonly offline?: () => OfflineRouter | undefined
   readonly objects?: (() => Objects) | undefined
   readonly stale?: StaleCatalog
@@ -82,7 +93,10 @@ export class Volume {
   /** When a member last sent a request through this node. */
   usedMs = -Infinity
   readonly #host: DataHost
-  readonly #catalog: GroupAsker<CatalogCommand, CatalogReply, CatalogQuery> | StaleCatalog
+  readonly #clashes: VolumeParts['clashes']
+  #client: CatalogAsker
+  /** The group that `#client` is tied to, if the name is shared or derived. */
+  #routedTo: string | undefined
   /** Cached capabilities, keyed by right and member, so that one member's permissions never apply to another. */
   readonly #capabilities = new BoundedMap<
     string,
@@ -99,7 +113,8 @@ export class Volume {
   #isFound = false
   #wasSeen = false
 
-  constructor(name: string, host: DataHost, { objects, stale, renewer, offline }: VolumeParts) {
+  constructor(name: string, host: DataHost, { objects, stale, renewer, offline, clashes }: VolumeParts) {
+    this.#clashes = clashes
     this.#offline = offline
     this.#renewer = renewer
     this.name = name
@@ -107,9 +122,13 @@ export class Volume {
     this.recentChunks = new RecentChunks(host)
     this.keys = new VolumeKeys(name, host.cipher)
     this.#host = host
-    this.#catalog =
-      stale ?? host.groups.client(VOLUMES_KIND, name, catalogReply, { onReplaced: () => this.#forgetCatalog() })
+    this.#client = stale ?? this.#connect()
     this.#isFound = stale !== undefined
+  }
+
+  /** Whether `name` is a derived one. */
+  get isDerived(): boolean {
+    return (this.#route?.name ?? this.name) !== this.name
   }
 
   /** A read-only client that needs no quorum. It shares no cache with this one, so ordinary reads stay current. */
@@ -149,6 +168,7 @@ export class Volume {
 
   /** Reports whether a quorum answers in time, even if with an error. */
   async hasQuorum(timeoutMs: number): Promise<boolean> {
+    if (this.#route?.refusal) return true
     return this.#catalog.read({ type: 'volume' }, { timeoutMs }).then(
       () => true,
       (thrown: unknown) => !['GROUP_UNREACHABLE', 'CANCELLED'].includes(asRoostError(thrown).code),
@@ -260,6 +280,7 @@ export class Volume {
 
   /** Returns the volume's cached id and policy. Falls back to stale values if the catalog does not answer promptly. */
   async known(): Promise<VolumeInfo> {
+    this.#followRoute()
     this.#forgetIfRebuilt()
     const before = this.#info
     if (before && this.#host.runtime.nowMs - this.#infoMs < KNOWN_MS) return before
@@ -293,7 +314,10 @@ export class Volume {
 
   /** The state of the catalog's replica group, if this node is a member. */
   get group(): GroupState | undefined {
-    return this.#host.groups.list().find(({ kind, name }) => kind === VOLUMES_KIND && name === this.name)
+    const route = this.#route
+    return this.#host.groups
+      .list()
+      .find(({ id, kind, name }) => (route ? id === route.group : kind === VOLUMES_KIND && name === this.name))
   }
 
   /** Returns whether this node's store may have objects that only a set-aside replica or a branch of the catalog refers to. */
@@ -333,6 +357,31 @@ export class Volume {
     return this.#host.sleep(1.1 * FRESH_MS)
   }
 
+  get #route(): Route | undefined {
+    return this.#clashes?.routeOf(this.name)
+  }
+
+  get #catalog(): CatalogAsker {
+    this.#followRoute()
+    return this.#client
+  }
+
+  /** Changes the catalog if the name now leads to another. Throws if this node must not use the name. */
+  #followRoute(): void {
+    const route = this.#route
+    if (route?.group !== this.#routedTo) {
+      this.#routedTo = route?.group
+      this.#forgetCatalog()
+      this.#client = this.#connect(route)
+    }
+    if (route?.refusal) throw route.refusal
+  }
+
+  #connect(route?: Route): CatalogAsker {
+    const options = route ? { id: route.group } : { onReplaced: () => this.#forgetCatalog() }
+    return this.#host.groups.client(VOLUMES_KIND, route?.name ?? this.name, catalogReply, options)
+  }
+
   /** Drops cached replies after a rebuild, which changes the signers and may lower the write quorum. */
   #forgetIfRebuilt(): void {
     const successor = this.#host.groups.recovery?.rebuildOf(`${VOLUMES_KIND}.${this.name}`)?.successor
@@ -348,10 +397,12 @@ export class Volume {
     this.#capabilities.clear()
   }
 
-  /** Runs a catalog request, and repeats it if the name may have passed from a dissolved catalog to a new one. */
+  /** Runs a catalog request, and repeats it if the name may have passed from a dissolved catalog to a new one, or turns out to be shared or derived. */
   #withCatalog<Result>(ask: () => Promise<Result>): Promise<Result> {
-    return this.#withFoundCatalog(ask).catch((thrown: unknown) => {
-      if (isDissolved(thrown)) return this.#withFoundCatalog(ask)
+    return this.#withFoundCatalog(ask).catch(async (thrown: unknown) => {
+      const mayClash = !this.#route && suggestsClash(this.name, thrown)
+      if (mayClash) await this.#clashes?.search()
+      if (isDissolved(thrown) || (mayClash && this.#route)) return this.#withFoundCatalog(ask)
       throw thrown
     })
   }
@@ -386,6 +437,13 @@ export class Volume {
     const caveat = down.length > 0 ? ` on the reachable nodes; ${describeDownNodes(down)}` : ''
     return new RoostError('VOLUME_NOT_FOUND', `volume ${this.name} not found${caveat}`, { cause })
   }
+}
+
+/** Reports whether a request may have failed because its name is shared or derived, and this node does not know yet. */
+function suggestsClash(name: string, thrown: unknown): boolean {
+  const { code, data, cause } = asRoostError(thrown)
+  if (code === 'CONFLICT') return data?.['ids'] !== undefined
+  return code === 'VOLUME_NOT_FOUND' && isUnpublished(cause) && /-[0-9a-f]{6}$/.test(name)
 }
 
 function isDissolved(thrown: unknown): boolean {

@@ -183,7 +183,13 @@ export class VolumeSession {
         return send()
       }
       if (asRoostError(thrown).code !== 'SIGNATURE_REQUIRED' || !(word ?? loan) || this.isStale) throw thrown
-      const request = word ? ({ type: 'vouch', word } as const) : ({ type: 'borrow', loan: loan! } as const)
+      const request = word
+        ? ({
+            type: 'vouch',
+            word,
+            ...(this.#volume.isDerived && word.volume === this.name && { isDerived: true }),
+          } as const)
+        : ({ type: 'borrow', loan: loan! } as const)
       await this.#catalog.execute('done', { ...request, by, atMs: this.#atMs }).catch(async (refused: unknown) => {
         if (asRoostError(refused).code !== 'STATEMENT_STALE') throw refused
         // A concurrent request has already presented the authorisation.

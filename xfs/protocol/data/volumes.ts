@@ -29,6 +29,7 @@ import { confirmHosts, waitForReplicas } from './catalog-replicas.ts'
 import type { Member } from './volume-session.ts'
 import type { Objects } from './objects.ts'
 import { Allowances } from './allowances.ts'
+import { NameClashes } from './name-clashes.ts'
 import { AutoQuorum } from './auto-quorum.ts'
 import { Stores } from './stores.ts'
 import { ASK_MS, FIND_MS, Volume, VOLUMES_KIND, type OfflineRouter, type VolumeInfo } from './volume-client.ts'
@@ -75,6 +76,7 @@ export interface VolumeListing {
 /** Creates and finds the grid's volumes, and hosts this node's catalog replicas. */
 export class Volumes {
   readonly placement: ReplicaPlacement
+  readonly clashes: NameClashes
   readonly #host: DataHost
   readonly #known = new BoundedMap<string, Volume>(KNOWN_COUNT_MAX)
   /** Set if the job plugin runs. */
@@ -91,6 +93,7 @@ export class Volumes {
   constructor(host: DataHost, objects?: () => Objects) {
     this.#objects = objects
     this.#host = host
+    this.clashes = new NameClashes(host)
     this.placement = new ReplicaPlacement(host, { confirm: (nodes) => confirmHosts(host, nodes) })
   }
 
@@ -101,13 +104,13 @@ export class Volumes {
     mergeNotes?: GroupHooks['mergeNotes'],
   ): Promise<void> {
     const { groups, runtime, trust, policy } = this.#host
-    const members = (volume: VolumeId): readonly PeerId[] =>
-      replicasOf(this.of(volumeNameOf(volume)).group?.configuration)
+    const members = (volume: VolumeId): readonly PeerId[] => replicasOf(this.ofId(volume).group?.configuration)
     const allowances = this.#host.quotas && new Allowances(this.#host, this.#host.quotas, this)
     const stores = new Stores(this.#host)
     const hooks: GroupHooks = {
       hasDynamicVotes: true,
-      isInUse: (name) => runtime.nowMs - (this.#known.get(name)?.usedMs ?? -Infinity) < IN_USE_MS,
+      isInUse: (name) =>
+        runtime.nowMs - (this.#known.get(this.clashes.localNameOf(name))?.usedMs ?? -Infinity) < IN_USE_MS,
       servesOriginalId: true,
       onSetAside: (name) => {
         this.#newest.delete(name)
@@ -125,7 +128,7 @@ export class Volumes {
         vo: trust.vo,
         audit: this.#host.audit,
         handovers: trust.handovers,
-        standbys: () => this.of(name).group?.configuration.standbys ?? [],
+        standbys: () => this.ofReplica(name).group?.configuration.standbys ?? [],
         completeQuorum: (command, id, authorize) => autoQuorum?.complete(command, id, authorize),
         requireSession: trust.requireSession,
         verifyRenewal: (renewal, use) => this.renewer?.verify(renewal, use) ?? false,
@@ -141,7 +144,7 @@ export class Volumes {
           stores,
           catalog,
           objects: this.#objects,
-          capability: () => this.of(name).capability('write', runtime.self),
+          capability: () => this.ofReplica(name).capability('write', runtime.self),
           onShortWrite() {
             // A round costs a scan, so start one only if the health report would otherwise show no single copy.
             if (!dependencies.health(catalog.volume?.id ?? '')?.singleCount) dependencies.requestRepair()
@@ -166,7 +169,7 @@ export class Volumes {
 
   /** Returns the names whose catalogs have been dissolved since the last call, unless they are in use again here. */
   takeDissolvedNames(): string[] {
-    return this.#dissolvedNames.splice(0).filter((name) => !this.of(name).group)
+    return this.#dissolvedNames.splice(0).filter((name) => !this.ofReplica(name).group)
   }
 
   /** Returns the volumes whose catalogs this node leads, each with its local replica. */
@@ -181,14 +184,19 @@ export class Volumes {
     const groups = this.#host.groups.list().filter(({ kind, role }) => kind === VOLUMES_KIND && role === (as ?? role))
     return [...newest.values()].flatMap((catalog) => {
       const name = volumeNameOf(catalog.volume!.id)
-      return groups.some((group) => group.name === name) ? [{ volume: this.of(name), catalog }] : []
+      return groups.some((group) => group.name === name) ? [{ volume: this.ofReplica(name), catalog }] : []
     })
   }
 
   of(name: string): Volume {
     const known =
       this.#known.get(name) ??
-      new Volume(name, this.#host, { objects: this.#objects, renewer: () => this.renewer, offline: () => this.offline })
+      new Volume(name, this.#host, {
+        objects: this.#objects,
+        renewer: () => this.renewer,
+        offline: () => this.offline,
+        clashes: this.clashes,
+      })
     this.#known.set(name, known)
     return known
   }
@@ -196,6 +204,21 @@ export class Volumes {
   /** Returns the volumes that members have used through this node since it started. */
   used(): Volume[] {
     return [...this.#known.values()].filter(({ usedMs }) => usedMs > -Infinity)
+  }
+
+  /** Returns the client for the catalog that has a volume. It differs from that of its name if several share the name. */
+  ofId(id: VolumeId): Volume {
+    return this.of(this.clashes.nameOf(id))
+  }
+
+  /** Returns the client for the catalog of which this node has a replica. */
+  ofReplica(name: string): Volume {
+    return this.of(this.clashes.localNameOf(name))
+  }
+
+  /** Whether this node has used or hosted any volume since it started. */
+  get isInUse(): boolean {
+    return this.#known.size + this.#newest.size > 0
   }
 
   /** Returns the names of the volumes that are published in the directory. */
@@ -209,7 +232,9 @@ export class Volumes {
   async listTrashed(): Promise<{ found: (TrashedVolume & { name: string })[]; unreachable: string[] }> {
     const { groups } = this.#host
     const hosted = groups.list().flatMap(({ kind, name }) => (kind === VOLUMES_KIND ? name : []))
-    const names = [...new Set([...hosted, ...(await groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS }))])].sort()
+    const announced = await groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS })
+    const all = new Set([...hosted, ...announced, ...this.clashes.derivedNames()])
+    const names = [...all].filter((name) => !this.clashes.routeOf(name)?.refusal).sort()
     const lists = await Promise.all(
       names.map((name) =>
         this.of(name)
@@ -226,19 +251,28 @@ export class Volumes {
   /** Returns the catalogs that this node leads and that have trashed volumes. */
   ledWithTrashed(): readonly { readonly volume: Volume; readonly catalog: Catalog }[] {
     return [...this.#newest].flatMap(([name, catalog]) =>
-      catalog.rows.trashed.size > 0 && this.of(name).group?.role === 'leader' ? { volume: this.of(name), catalog } : [],
+      catalog.rows.trashed.size > 0 && this.ofReplica(name).group?.role === 'leader'
+        ? { volume: this.ofReplica(name), catalog }
+        : [],
     )
   }
 
   /** Lists every volume that there is a trace of, with or without a leader, and checks whether its catalog answers. */
   async probeAll({ isStale = false } = {}): Promise<VolumeListing> {
-    let isIncomplete = false
+    let [isIncomplete, isAnyShared] = [false, false]
     const found = await Promise.all([
-      this.#host.groups.find(VOLUMES_KIND, { timeoutMs: FIND_MS, onIncomplete: () => (isIncomplete = true) }),
+      this.#host.groups.find(VOLUMES_KIND, {
+        timeoutMs: FIND_MS,
+        onIncomplete: () => (isIncomplete = true),
+        onShared: () => (isAnyShared = true),
+      }),
       findLeaderless(this.#host),
     ])
+    if (isAnyShared) await this.clashes.search()
     const local = [...this.localReplicas(), ...[...this.#known.values()].filter(({ wasSeen }) => wasSeen)]
-    const names = [...new Set([...found.flat(), ...local.map(({ name }) => name)])].sort()
+    const names = [
+      ...new Set([...found.flat(), ...local.map(({ name }) => name), ...this.clashes.derivedNames()]),
+    ].sort()
     const announced = new Set(found.flat())
     const probes = await Promise.all(
       names.map(async (name) => {
@@ -278,6 +312,7 @@ export class Volumes {
   async make(name: string, { id: by, word, statement = '' }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
+    if (this.of(name).isDerived) throw new RoostError('EEXIST', `volume ${name} already exists`)
     const { quotaBytes, keyId, goal, isQuorumAuto = false, trashMs, where, allowsOffline, isShared, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
@@ -285,6 +320,7 @@ export class Volumes {
       atMs: Math.floor(runtime.wallMs),
       id: `${name}-${digits(runtime.rng)}`,
       word,
+      createdMs: Math.floor(runtime.wallMs),
       isAttested: true,
       secret: Uint8Array.from({ length: SECRET_BYTES }, () => runtime.rng.below(256)),
       ...rest,

@@ -239,7 +239,9 @@ function sessionOf({ host, volumes, members }: MountDependencies, context: Route
   if (grant !== undefined && !isOwner(context.env.caller))
     throw new RoostError('DENIED', "only the daemon's user may present a job's grant")
   const member = grant === undefined ? members.memberOf(name, context) : grantorOf(host, name, grant)
-  return new VolumeSession(volumes.of(name), member, host)
+  // Where a shared name is refused, a user's mount goes on with the volume that it has shown so far.
+  const isKept = grant === undefined && volumes.clashes.routeOf(name)?.refusal !== undefined
+  return new VolumeSession(isKept ? volumes.ofReplica(name) : volumes.of(name), member, host)
 }
 
 function grantorOf(

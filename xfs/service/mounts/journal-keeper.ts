@@ -79,9 +79,7 @@ export class JournalKeeper {
       try {
         await replayJournal(join(this.directory, name), ({ volume, member }) =>
           this.#targetOf(
-            offered?.memberId === member
-              ? offered
-              : new VolumeSession(volumes.of(volumeNameOf(volume)), { id: member }, host),
+            offered?.memberId === member ? offered : new VolumeSession(volumes.ofId(volume), { id: member }, host),
             ending.signal,
           ),
         )

@@ -46,8 +46,9 @@ function collectorWith({
   onQuery = (_query: CatalogQuery) => {},
 } = {}): Collector {
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
-  const volumes = {
+  const volumes: Volumes = {
     list,
+    ofId: () => volumes.of(''),
     of: () => ({
       mayHoldSetAside: () => false,
       query: async (_type: string, query: CatalogQuery) => {

@@ -66,6 +66,7 @@ export function describeVolume(
     fencedAtMs: _fencedAtMs,
     isAttested: _isAttested,
     format: _format,
+    createdMs: _createdMs,
     heirs,
     owner,
     ...volume

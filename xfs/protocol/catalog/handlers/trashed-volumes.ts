@@ -80,13 +80,16 @@ export function applyToTrashed(state: CatalogState, command: TrashedCommand, con
 }
 
 export function listTrashedVolumes(state: CatalogState): CatalogReply {
+  state.requireUndissolved()
   const volumes = [...state.rows.trashed.keys()].map((id): TrashedVolume => {
     const trashed = trashedState(state, id)
     const { removal, trashMs = 0, usedBytes } = trashed.requireVolume()
     const { owner } = trashed.policyResource()
     return { id, owner, atMs: removal!.atMs, trashMs, usedBytes, trashBytes: trashed.trash.sizeBytes }
   })
-  return { type: 'trashed-volumes', volumes }
+  if (!state.volume) return { type: 'trashed-volumes', volumes }
+  const { id, createdMs = 0 } = state.volume
+  return { type: 'trashed-volumes', volumes, current: { id, owner: state.policyResource().owner, createdMs } }
 }
 
 /** Measures what a trashed volume takes on a store. */

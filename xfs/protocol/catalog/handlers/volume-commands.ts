@@ -1,5 +1,5 @@
 import { RoostError, type ApplyContext, type PeerId } from '../../../../overlay/index.ts'
-import { volumeNameOf } from '../../objects.ts'
+import { derivedNameOf, volumeNameOf } from '../../objects.ts'
 import { PRIVATE_MODE } from '../access.ts'
 import type { CatalogReply } from '../messages.ts'
 import type { Volume } from '../rows.ts'
@@ -228,11 +228,13 @@ export function setGroup(state: CatalogState, { name, given, gone }: CommandOf<'
 
 export function authorizeNode(
   state: CatalogState,
-  { by, word }: CommandOf<'vouch'>,
+  { by, word, isDerived }: CommandOf<'vouch'>,
   context: Pick<ApplyContext, 'peer' | 'atMs'>,
 ): CatalogReply {
-  const [id = state.requireVolume().id] = state.rows.trashed.keys()
-  state.authorizations.take(word, by, { name: volumeNameOf(id), ...context }, state.host)
+  const ids = [...(state.volume ? [state.volume.id] : []), ...state.rows.trashed.keys()]
+  const names = ids.map(isDerived ? derivedNameOf : volumeNameOf)
+  const name = names.includes(word.volume) ? word.volume : names[0]!
+  state.authorizations.take(word, by, { name, ...context }, state.host)
   return { type: 'done' }
 }
 
