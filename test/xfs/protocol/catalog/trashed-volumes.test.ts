@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ReplyOf } from '../../../../xfs/protocol/index.ts'
+import { TRASHED_COUNT_MAX } from '../../../../xfs/protocol/catalog/removal-messages.ts'
 import { CatalogFixture, OTHER, OWNER, signAuthorization, STORE } from './catalog-fixture.ts'
 
 const id = 'home-000000000000'
@@ -68,6 +69,19 @@ test('a removed volume is purged when its time has passed, or by its owner', () 
   purged.execute({ type: 'remove-volume', id, ifTrashed: true })
   expect(fate(purged)).toMatchObject({ isRemoved: true })
   expect(() => purged.execute({ type: 'restore-volume', id })).toThrow(fails('VOLUME_NOT_FOUND'))
+})
+
+test('the oldest of too many removed volumes with one name is purged', () => {
+  const fixture = removed()
+  for (let count = 1; count <= TRASHED_COUNT_MAX; count++) {
+    expect(fate(fixture)).toMatchObject({ isRemoved: false })
+    const next = `home-${String(count).padStart(12, '0')}`
+    createAgain(fixture, next, 1 + count)
+    fixture.execute({ type: 'set-policy', trashMs: TRASH_MS })
+    fixture.write('/file', 1)
+    fixture.execute({ type: 'trash-volume', id: next })
+  }
+  expect(fate(fixture)).toMatchObject({ isRemoved: true })
 })
 
 test('a purge spares a volume that has just been restored', () => {
