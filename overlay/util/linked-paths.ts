@@ -9,7 +9,7 @@ export function mainFileOf(name: string): string {
   return suffix ? name.slice(0, -suffix.length) : name
 }
 
-/** Returns the outermost Git directory above a path. */
+/** Returns the outermost Git directory above a path. A bare one is named `NAME.git`. */
 export function gitDirectoryOf(name: string): string | undefined {
-  return /^(?:.*?\/)??\.git(?=\/)/s.exec(name)?.[0]
+  return /^.*?\.git(?=\/)/s.exec(name)?.[0]
 }

@@ -623,6 +623,7 @@ type LaterQuery =
   | 'conflict-count'
   | 'conflicts'
   | 'key-writable'
+  | 'locate'
   | 'keys'
   | 'merged'
   | 'mount-view'

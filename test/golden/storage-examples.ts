@@ -79,11 +79,13 @@ const conflictCommands: CatalogCommand[] = [
 const conflictQueries: CatalogQuery[] = [
   { type: 'conflicts', by, from: '' },
   { type: 'conflict-count', member: by },
+  { type: 'locate', by, inode: 2, knownPath: '/a' },
 ]
 const current = { path: '/a', type: 'file', sizeBytes: 3, modifiedMs: 4, author: by } as const
 const conflictReplies: CatalogReply[] = [
   { type: 'conflicts', conflicts: [{ ...conflict, id: '1-0a1b2c3d', path: '/a', members: [by], current }] },
   { type: 'conflict-count', count: 1 },
+  { type: 'location', exists: true, path: '/b' },
 ]
 
 export const storageProtocols = (

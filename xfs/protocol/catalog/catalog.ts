@@ -56,6 +56,7 @@ import {
   linkEntry,
   listConflicts,
   listStoredObjects,
+  locateInode,
   lockHolderOf,
   makeScheduledSnapshot,
   mergeEntries,
@@ -480,6 +481,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return listConflicts(this.#state, query, peer)
       case 'conflict-count':
         return { type: 'conflict-count', count: this.conflictsOf(query.member).length }
+      case 'locate':
+        return locateInode(this.#state, query, peer)
       case 'merged':
         return { type: 'merged', ends: this.rebuilds.mergedOf(query.source) }
       case 'groups':

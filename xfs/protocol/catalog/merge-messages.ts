@@ -2,7 +2,7 @@ import { shape, type ShapeOf } from '../../../overlay/index.ts'
 import { defaultAccess, memberRights } from './access.ts'
 import { noteShape } from './bucket/index.ts'
 import { groupName } from './member-groups.ts'
-import { place } from './message-parts.ts'
+import { PATH_CHARS_MAX, place } from './message-parts.ts'
 import { attributes, TARGET_CHARS_MAX, unixShape } from './rows.ts'
 
 /** The commands with which a branch of a volume is merged; see ../merge/. */
@@ -65,16 +65,21 @@ export type MergeStep = ShapeOf<typeof step>
 /** The most set-aside replicas of one group whose merges are remembered. */
 export const MERGED_COUNT_MAX = 16
 
+const path = shape.text(PATH_CHARS_MAX)
 const source = shape.text(128)
 const logEnd = { lastIndex: shape.integer(), lastTerm: shape.integer() }
 
 export const mergeQueries = {
   /** Lists the ends of the logs of the set-aside group `source` that have been merged. */
   merged: shape.record({ source }),
+  /** Finds the present path of an inode that the member has known under `knownPath`. */
+  locate: shape.record({ by: shape.peerId, inode: number, knownPath: path }),
 }
 
 export const mergeReplies = {
   merged: shape.record({ ends: shape.list(shape.record(logEnd), MERGED_COUNT_MAX) }),
+  /** Has no path if the member could not find one by listing directories. */
+  location: shape.record({ exists: shape.boolean, path: shape.optional(path) }),
 }
 
 export const mergeCommands = {

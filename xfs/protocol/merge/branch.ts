@@ -1,9 +1,12 @@
+import type { PeerId } from '../../../overlay/index.ts'
 import { below, type Catalog, type ConflictKind, type Entry, type EntryName, type Inode } from '../catalog/index.ts'
 
 /** A state of a volume that has diverged from the live one. Its paths are absolute, and contain no links, `.` or `..`. */
 export interface Branch {
   /** The name of the machine that has the branch. Conflict copies are named after it. */
   readonly machine: string
+  /** The member who has made all of the changes, if there is only one. */
+  readonly author?: PeerId
   /**
    * For a branch whose base is unknown: the first version that the live volume gave out after the two diverged. A live
    * file with an earlier version and the same inode number as the branch's counts as unchanged.
@@ -16,8 +19,10 @@ export interface Branch {
   changedPaths(): Iterable<string>
   /** Describes any path, changed or not. */
   at(path: string): Change
-  /** Is told when an entry goes to a live path other than its own name in its directory. */
-  onRedirected?(path: string, livePath: string): void
+  /** Lists the names in a directory, in the base or now. */
+  namesIn(path: string): string[]
+  /** Is told when an entry goes to a live path other than its own name in its directory: a copy, or where it has moved. */
+  onRedirected?(path: string, livePath: string, isMoved?: boolean): void
 }
 
 /** The trees that a branch compares. A merge moves entries in both (moves.ts), so they serve for only one. */
@@ -38,7 +43,6 @@ export interface History {
   precedesBase(path: string, live: Entry): boolean
   /** Returns the last file or link that the branch has put at a path, even if it has removed it since. */
   lastAt(path: string): BranchEntry | undefined
-  wasRemoved(path: string): boolean
 }
 
 /** A conflict as a merge reports it. Its paths are live ones, in one directory. */
@@ -90,4 +94,10 @@ export function pathOf(tree: Catalog['tree'], { directory, name }: EntryName): s
 export function splitPath(path: string): [directory: string, name: string] {
   const at = path.lastIndexOf('/')
   return [path.slice(0, at) || '/', path.slice(at + 1)]
+}
+
+/** Lists the directories above a path, nearest first. */
+export function ancestorsOf(path: string): string[] {
+  const [directory] = splitPath(path)
+  return path === '/' ? [] : [directory, ...ancestorsOf(directory)]
 }

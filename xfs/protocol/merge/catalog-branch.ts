@@ -37,6 +37,7 @@ export function branchOf(states: CatalogBranch): Branch {
     machine,
     liveVersionMin,
     changedPaths: () => changedPaths(base, branch),
+    namesIn: (path) => [...new Set([base, branch].flatMap((catalog) => (catalog ? namesIn(catalog, path) : [])))],
     at(path) {
       const [before, now] = [base && find(base, path), find(branch, path)]
       return {
@@ -88,6 +89,11 @@ function find({ volume, tree }: Catalog, path: string): number | undefined {
   let number = volume && ROOT
   for (const name of path.split('/')) if (name !== '' && number !== undefined) number = tree.entry(number, name)
   return number
+}
+
+function namesIn(catalog: Catalog, path: string): string[] {
+  const directory = find(catalog, path)
+  return directory === undefined ? [] : Array.from(catalog.tree.entriesAfter(directory, ''), ([name]) => name)
 }
 
 type Source = Pick<CatalogBranch, 'branch' | 'read'>

@@ -1,9 +1,9 @@
 import { asRoostError, BoundedMap } from '../../../overlay/index.ts'
 import { below, posixError, ROOT, type Entry } from '../catalog/index.ts'
-import { isUnchanged, splitPath, type Branch, type BranchEntry, type Tally } from './branch.ts'
+import { ancestorsOf, isUnchanged, splitPath, type Branch, type BranchEntry, type Tally } from './branch.ts'
 import { conflictName } from './conflict-names.ts'
 import { retryIfRaced, type LiveDirectory, type LiveVolume } from './live-volume.ts'
-import { exposes, hasSameAccess, metadataChanges } from './metadata.ts'
+import { exposes, hasSameAccess, metadataChanges, privateTo } from './metadata.ts'
 
 const CACHED_COUNT_MAX = 4_096
 const TOP: LiveDirectory = { path: '/', inode: ROOT }
@@ -42,6 +42,17 @@ export class Directories {
     const made = this.#made.get(path) ?? this.#make(path)
     this.#made.set(path, made)
     return made
+  }
+
+  /** Reports whether a live path is hidden at least as well as the branch hides one of its own. */
+  async hidesAsWell(livePath: string, path: string): Promise<boolean> {
+    const guards = await Promise.all(ancestorsOf(livePath).map((above) => this.#live.look(above)))
+    return ancestorsOf(path).every((above) => {
+      const now = this.#branch.at(above).now!
+      return guards.some(
+        (live) => live && (live.inode === now.inode || this.#live.isPrivate(live) || !exposes(live, now)),
+      )
+    })
   }
 
   /** Merges a directory that the branch has created or changed. */
@@ -89,9 +100,10 @@ export class Directories {
         if (path === '/')
           throw posixError('EACCES', path, "the volume's root is open to members from whom it was closed")
       } else if (!live || (isUnchanged(base, live) && !isLast)) {
-        const made = await this.#create(parent, livePath, live, now)
-        // The original could not be followed, so there are now two.
-        if (base?.inode === now.inode && (await this.#live.lookFor(base))) this.#tally.conflict('restored', livePath)
+        // The original could not be followed, so there will be two. It may have been moved to hide it.
+        const isTwin = base?.inode === now.inode && (await this.#live.locate(base, path)).exists
+        const made = await this.#create(parent, livePath, live, isTwin ? privateTo(this.#branch, now) : now)
+        if (isTwin) this.#tally.conflict('restored', livePath)
         return made
       }
       const copy = await this.#makeCopy(parent, name, now)
@@ -121,7 +133,7 @@ export class Directories {
   }
 
   async #exposes(live: Entry, now: BranchEntry): Promise<boolean> {
-    return exposes(live, now) && exposes(live, await this.#live.assignable(now))
+    return !this.#live.isPrivate(live) && exposes(live, now) && exposes(live, await this.#live.assignable(now))
   }
 
   async #create(
@@ -191,10 +203,4 @@ export class Directories {
     const live = await this.#live.look(livePath)
     return live?.type === 'directory' ? { path: livePath, inode: live.inode } : undefined
   }
-}
-
-/** Lists the directories above a path, nearest first. */
-function ancestorsOf(path: string): string[] {
-  const [directory] = splitPath(path)
-  return path === '/' ? [] : [directory, ...ancestorsOf(directory)]
 }

@@ -1,14 +1,17 @@
 import { asRoostError } from '../../../overlay/index.ts'
 import { below, type ConflictKind, type Entry, type MergeAction } from '../catalog/index.ts'
-import { isUnchanged, splitPath, type Branch, type Tally } from './branch.ts'
+import { isUnchanged, splitPath, type Branch, type BranchEntry, type Tally } from './branch.ts'
 import { conflictName } from './conflict-names.ts'
 import type { Directories } from './directories.ts'
 import type { FileSet, SetMember } from './file-sets.ts'
 import { retryIfRaced, type LiveDirectory, type LiveVolume } from './live-volume.ts'
-import { hasMetadataConflict, hasSameAccess, metadataChanges, narrowed } from './metadata.ts'
+import { hasMetadataConflict, hasSameAccess, metadataChanges, narrowed, privateTo } from './metadata.ts'
 
-/** The live entry is full, pinned, sealed or closed to the member. The branch's can still be saved beside it. */
-const IRREPLACEABLE: ReadonlySet<string> = new Set(['ENOTEMPTY', 'EBUSY', 'EROFS', 'EACCES', 'EPERM'])
+/** The live entry is full, pinned or sealed. */
+const UNCHANGEABLE: ReadonlySet<string> = new Set(['ENOTEMPTY', 'EBUSY', 'EROFS'])
+const CLOSED: ReadonlySet<string> = new Set(['EACCES', 'EPERM'])
+/** The branch's entry can still be saved beside the live one. */
+const IRREPLACEABLE: ReadonlySet<string> = new Set([...UNCHANGEABLE, ...CLOSED])
 
 /** A member of a set, with the live entry that has its name. */
 interface Compared extends SetMember {
@@ -33,31 +36,99 @@ export class Files {
   async merge(set: FileSet): Promise<void> {
     const [path, name] = splitPath(set.path)
     const hasEdits = set.members.some(({ base, now }) => now && !isUnchanged(base, now))
+    if (hasEdits && (await this.#followRename(set))) return
     const directory = await (hasEdits ? this.#directories.make(path) : this.#directories.find(path))
     if (!directory) return this.#updateMoved(set.members)
-    await retryIfRaced(async (isLast) => {
+    await this.#mergeAt(directory, name, set, IRREPLACEABLE)
+  }
+
+  /** Merges an edit of a file that the live side has renamed. Returns false if it is still in its place, or gone. */
+  async #followRename(set: FileSet): Promise<boolean> {
+    const [{ base, now }] = set.members
+    if (base?.type !== 'file' || now?.type !== 'file') return false
+    // An editor saves by replacing the file, which is the same as an edit unless it has other names.
+    if (now.inode !== base.inode && (base.linksCount > 1 || !this.#isNew(now))) return false
+    const [above, name] = splitPath(set.path)
+    const home = await this.#directories.find(above)
+    const successor = home && (await this.#live.look(below(home.path, name)))
+    if (successor?.inode === base.inode) return false
+    const { exists, path } = await this.#live.locate(base, set.path)
+    if (!exists) return false
+    const moved = path === undefined ? undefined : await this.#live.look(path)
+    // If the creation was never committed, the grid has given the number to another file.
+    const isSameFile =
+      moved?.type === 'file' && (moved.version !== base.version || moved.modifiedMs === base.modifiedMs)
+    if (path !== undefined && isSameFile) {
+      const [directory, newName] = splitPath(path)
+      // Or it renames the file to a backup first, in which case the edit conflicts with the successor.
+      const isBackup = successor && this.#isNew(successor) && directory === home?.path
+      if (isBackup) {
+        await this.#mergeAt(
+          home,
+          name,
+          mapVersions(set, (one) => narrowed(one, moved)),
+          IRREPLACEABLE,
+        )
+        return true
+      }
+      const inPlace = mapVersions(set, (one) => (one === now ? { ...now, inode: base.inode, owner: base.owner } : one))
+      if (await this.#directories.hidesAsWell(path, set.path))
+        try {
+          for (const { suffix } of set.members) this.#branch.onRedirected?.(set.path + suffix, path + suffix, true)
+          await this.#mergeAt(
+            await this.#live.directoryAt(directory),
+            newName,
+            now.inode === base.inode ? set : inPlace,
+            UNCHANGEABLE,
+          )
+          return true
+        } catch (thrown) {
+          if (!CLOSED.has(asRoostError(thrown).code)) throw thrown
+        }
+    }
+    const closed = mapVersions(set, (one) => privateTo(this.#branch, one))
+    await this.#saveBeside(await this.#directories.make(above), name, closed, undefined, 'closed')
+    return true
+  }
+
+  #isNew({ inode }: Entry): boolean {
+    return this.#branch.trees?.base.has(inode) !== true
+  }
+
+  /** Merges a set with the live files of a name. After one of the errors `copiedAfter`, saves it beside them. */
+  #mergeAt(directory: LiveDirectory, name: string, set: FileSet, copiedAfter: ReadonlySet<string>): Promise<void> {
+    const hasEdits = set.members.some(({ base, now }) => now && !isUnchanged(base, now))
+    return retryIfRaced(async (isLast) => {
       const members = await this.#look(set, below(directory.path, name))
       await this.#updateMoved(set.members.filter(({ base }, at) => base?.inode !== members[at]?.live?.inode))
       const isChanged = members.some(({ base, now }) => !isUnchanged(base, now))
       if (!isChanged) return this.#commit(directory, members, async (member) => updateOf(member))
+      if (hasEdits && members.every(({ live }) => !live)) return this.#create(directory, members)
       const differing = await this.#differing(members)
-      // An edit beats a deletion.
-      const isDeleted = hasEdits && members.every(({ live }) => !live)
-      const mayApply = isDeleted || differing.every((member) => this.#isReplaceable(member))
-      if (mayApply && (differing.length === 0 || !isLast))
+      if (differing.every((member) => this.#isReplaceable(member)) && (differing.length === 0 || !isLast))
         try {
-          await this.#commit(directory, members, async (member) =>
+          return await this.#commit(directory, members, async (member) =>
             differing.includes(member) ? this.#replacement(member) : updateOf(member),
           )
-          if (isDeleted) this.#noteRestored(set, below(directory.path, name))
-          return
         } catch (thrown) {
-          if (!hasEdits || isDeleted || differing.length === 0 || !IRREPLACEABLE.has(asRoostError(thrown).code))
-            throw thrown
+          if (!hasEdits || differing.length === 0 || !copiedAfter.has(asRoostError(thrown).code)) throw thrown
         }
-      if (hasEdits) await this.#saveBeside(directory, set, members[0]?.live)
+      if (hasEdits) await this.#saveBeside(directory, name, set, members[0]?.live)
       else await this.#noteKept(directory, set, differing)
     })
+  }
+
+  /**
+   * Creates a set whose names are free. An edit beats a deletion, but the file is then private: the live side may have
+   * moved it somewhere closed, and replaced it there.
+   */
+  async #create(directory: LiveDirectory, members: readonly Compared[]): Promise<void> {
+    const [main] = members
+    const isRestored = main?.base?.type === 'file' && main.now !== undefined
+    await this.#commit(directory, members, async ({ path, now }) =>
+      now ? this.#live.creation(path, now, isRestored ? privateTo(this.#branch, now) : now) : KEEP,
+    )
+    if (isRestored) this.#tally.conflict('restored', main.path)
   }
 
   /** Reports whether a live file or link is one that the branch has had at its path, and so may be replaced. */
@@ -74,11 +145,6 @@ export class Files {
     }
   }
 
-  /** Reports an edit that has brought back a file, unless the live removal may be the branch's own. */
-  #noteRestored({ path, members: [{ base, now }] }: FileSet, livePath: string): void {
-    if (base && now && !this.#branch.history?.wasRemoved(path)) this.#tally.conflict('restored', livePath)
-  }
-
   /**
    * Reports the removals that have lost to live edits. If the branch wrote the file before it removed it, that version
    * is saved too, because the removal may have relied on it: `git gc` removes a ref that it has copied elsewhere.
@@ -90,7 +156,13 @@ export class Files {
       if (!removed || now || !live) continue
       const isWritten = !suffix && last && !isUnchanged(base, last) && !(await this.#live.hasContents(path, live, last))
       if (isWritten)
-        await this.#saveBeside(directory, { path: set.path, members: [{ base, now: last, suffix }] }, live, 'removed')
+        await this.#saveBeside(
+          directory,
+          splitPath(set.path)[1],
+          { path: set.path, members: [{ base, now: last, suffix }] },
+          live,
+          'removed',
+        )
       else this.#tally.conflict('removed', path)
     }
   }
@@ -147,11 +219,11 @@ export class Files {
   /** Saves a set under the first conflict name that is free, unless an earlier one already has its contents. */
   async #saveBeside(
     directory: LiveDirectory,
+    name: string,
     set: FileSet,
     original: Entry | undefined,
     kind: ConflictKind = 'changed',
   ): Promise<void> {
-    const [, name] = splitPath(set.path)
     const spareBytes = Math.max(...set.members.map(({ suffix }) => suffix.length))
     for (let number = 1; ; number++) {
       const savedAs = below(directory.path, conflictName(name, this.#branch.machine, number, spareBytes))
@@ -184,6 +256,12 @@ export class Files {
 }
 
 const KEEP: MergeAction = { type: 'keep' }
+
+/** Changes the branch's side of each member. */
+function mapVersions({ path, members: [main, ...logs] }: FileSet, change: (now: BranchEntry) => BranchEntry): FileSet {
+  const changed = (member: SetMember): SetMember => ({ ...member, now: member.now && change(member.now) })
+  return { path, members: [changed(main), ...logs.map(changed)] }
+}
 
 /** Returns the action that brings over only the branch's metadata. */
 function updateOf({ base, now, live }: Compared): MergeAction {

@@ -1,6 +1,7 @@
 import { equals } from 'uint8arrays/equals'
 import { asRoostError, RoostError, withRetries, type AbortSignalLike } from '../../../overlay/index.ts'
 import {
+  below,
   posixError,
   type Entry,
   type EntryAccess,
@@ -11,7 +12,7 @@ import {
 import { abandon, type FileReader, type FileWriter, type VolumeSession } from '../data/index.ts'
 import { OBJECT_BYTES_MAX } from '../objects.ts'
 import { splitPath, type BranchEntry, type MergeConflict } from './branch.ts'
-import { accessOf, hasSameMetadata, metadataChanges, privateAccess } from './metadata.ts'
+import { accessOf, hasSameMetadata, metadataChanges, privateAccess, type MetadataChanges } from './metadata.ts'
 
 /** The volume to merge into. Files keep their owners only if the session's member owns the volume. */
 export interface MergeTarget {
@@ -62,6 +63,35 @@ export class LiveVolume {
     return live?.type === type ? live : undefined
   }
 
+  /** Says whether an entry of the base still exists, and where, if the member could find it. */
+  locate(
+    { inode }: Entry,
+    knownPath: string,
+  ): Promise<{ readonly exists: boolean; readonly path?: string | undefined }> {
+    return this.#target.volume.query('location', { type: 'locate', inode, knownPath })
+  }
+
+  /** Throws `ESTALE` unless a path has a directory. */
+  async directoryAt(path: string): Promise<LiveDirectory> {
+    const entry = await this.look(path)
+    if (entry?.type !== 'directory') throw posixError('ESTALE', path)
+    return { path, inode: entry.inode }
+  }
+
+  /** Returns the entries of a directory by name. Those of files lack their attributes. */
+  async list(path: string): Promise<Map<string, Entry>> {
+    const entries = new Map<string, Entry>()
+    for (let after = ''; ;) {
+      const page = await this.#target.volume.query('entries', { type: 'list', place: { path }, after })
+      for (const { name, entry } of page.entries) {
+        const whole = entry.type === 'file' ? entry : await this.look(below(path, name))
+        if (whole) entries.set(name, whole)
+        after = name
+      }
+      if (page.isWhole) return entries
+    }
+  }
+
   /** Returns the name of a directory, if the member may list its parent. */
   async nameOf(directory: number): Promise<EntryName | undefined> {
     const place = { at: directory, path: '..' }
@@ -86,13 +116,18 @@ export class LiveVolume {
     const live = await this.lookFor(base)
     const changes = live ? metadataChanges(base, now, live) : {}
     if (!live || Object.keys(changes).length === 0) return false
+    await this.set(live, changes)
+    return true
+  }
+
+  /** Changes the metadata of an entry, whatever its name is now, on condition that it is still as it was seen. */
+  async set(live: Entry, changes: MetadataChanges): Promise<void> {
     const step = {
       place: { at: live.inode, path: '' },
       seen: seenOf(live),
       action: { type: 'set', ...changes },
     } as const
     await this.#target.volume.execute('done', { type: 'merge', directory: live.inode, changes: [step] })
-    return true
   }
 
   async #look(place: Place, absent: readonly string[]): Promise<Entry | undefined> {
@@ -169,6 +204,11 @@ export class LiveVolume {
     const options = { path, expectedBytes: now.sizeBytes, isResumable: true, signal }
     const { sizeBytes: _sizeBytes, ...rest } = await writer.upload(volume, chunksOf(now), options)
     return (await volume.execute('staged', { type: 'stage', ...rest })).map
+  }
+
+  /** Reports whether nobody but the merging member can use an entry. */
+  isPrivate({ owner, mode }: Entry): boolean {
+    return owner === this.#target.volume.memberId && (mode & 0o077) === 0
   }
 
   /** Only the volume's owner can create entries for others. Any other member gets them, and may not be in their group. */

@@ -1,7 +1,10 @@
 import { equals } from 'uint8arrays/equals'
 import type { Entry, EntryAccess } from '../catalog/index.ts'
+import type { Branch } from './branch.ts'
 
 /** Compares and merges what entries have besides their contents. */
+
+const STICKY = 0o1000
 
 type Rights = EntryAccess['members']
 
@@ -44,25 +47,50 @@ export function metadataChanges(base: Entry, now: Entry, live: Entry): MetadataC
 
 /** Reports whether both sides have changed who may use an entry, or its attributes, in different ways. */
 export function hasMetadataConflict(base: Entry, now: Entry, live: Entry): boolean {
-  return [hasSameAccess, hasSameAttributes].some(
-    (isSame) => !isSame(base, now) && !isSame(base, live) && !isSame(now, live),
-  )
+  return hasAccessConflict(base, now, live) || haveDiverged(hasSameAttributes, base, now, live)
 }
 
-/** Returns an access that lets nobody but its owner do anything that `limit` forbids. */
-export function narrowed(access: EntryAccess, limit: EntryAccess): EntryAccess {
-  if (!hasSameClasses(access, limit)) return privateAccess(access)
-  return { ...accessOf(access), mode: access.mode & (limit.mode | 0o700) }
+export function hasAccessConflict(base: Entry, now: Entry, live: Entry): boolean {
+  return haveDiverged(hasSameAccess, base, now, live)
+}
+
+function haveDiverged(isSame: (one: Entry, other: Entry) => boolean, base: Entry, now: Entry, live: Entry): boolean {
+  return !isSame(base, now) && !isSame(base, live) && !isSame(now, live)
+}
+
+/**
+ * Returns the live access without the rights that the branch's withholds. If their groups or ACLs differ, the live ones
+ * stay, but give only what the branch has given to everyone.
+ */
+export function intersection(live: Entry, now: Entry): EntryAccess {
+  const common = Object.values(now.members ?? {}).reduce((bits, one) => bits & one, now.mode & (now.mode >> 3) & 7)
+  const limit = hasSameClasses(live, now) ? now.mode : (now.mode & ~0o077) | (common << 3) | common
+  return { ...accessOf(live), mode: (live.mode & limit) | ((live.mode | now.mode) & STICKY) }
+}
+
+/** Returns an entry that lets nobody but its owner do anything that `limit` forbids. */
+export function narrowed<One extends Entry>(entry: One, limit: Entry): One {
+  return hasSameClasses(entry, limit)
+    ? { ...entry, mode: entry.mode & (limit.mode | STICKY | 0o700) }
+    : asPrivate(entry)
 }
 
 export function privateAccess({ mode, owner }: EntryAccess): EntryAccess {
   return { mode: mode & 0o700, owner }
 }
 
+export function withAccess<One extends Entry>(entry: One, access: EntryAccess): One {
+  return { ...entry, group: undefined, members: undefined, defaults: undefined, ...access }
+}
+
 /** Closes an entry to all but its owner. The mode of a link means nothing. */
 export function asPrivate<One extends Entry>(entry: One): One {
-  const closed = { group: undefined, members: undefined, defaults: undefined, ...privateAccess(entry) }
-  return entry.type === 'link' ? entry : { ...entry, ...closed }
+  return entry.type === 'link' ? entry : withAccess(entry, privateAccess(entry))
+}
+
+/** Closes an entry to all but the author of a branch, because the live side may have hidden what it holds. */
+export function privateTo<One extends Entry>({ author }: Pick<Branch, 'author'>, entry: One): One {
+  return asPrivate({ ...entry, owner: author ?? entry.owner })
 }
 
 /** Reports whether a live directory might show its contents to a member from whom the branch's directory hid them. */

@@ -47,9 +47,12 @@ export class Moves {
     this.#trees = trees
   }
 
-  /** Makes the moves. Yields the new path of each entry that cannot be moved, and so will be copied. */
-  async *run(): AsyncGenerator<string> {
-    this.#plan()
+  /**
+   * Makes the moves whose old and new paths are wanted. Yields the new path of each entry that cannot be moved, and so
+   * will be copied.
+   */
+  async *run(isWanted: (paths: readonly string[]) => boolean): AsyncGenerator<string> {
+    this.#plan(isWanted)
     for (const move of this.#pending) {
       const isSettled = await retryIfRaced(() => this.#replay(move)).catch((thrown: unknown) => {
         const { code } = asRoostError(thrown)
@@ -68,14 +71,15 @@ export class Moves {
       if (await live.lookAt({ path: savedAs })) tally.conflict('displaced', path, savedAs)
   }
 
-  #plan(): void {
+  #plan(isWanted: (paths: readonly string[]) => boolean): void {
     const { base, now } = this.#trees
+    this.#bySource.clear()
     const directories = [ROOT]
     for (const directory of directories)
       for (const [name, inode] of now.entriesAfter(directory, '')) {
         if (now.inode(inode).type === 'directory') directories.push(inode)
         const move = base.has(inode) && this.#moveTo({ directory, name }, inode)
-        if (!move) continue
+        if (!move || !isWanted([pathOf(base, move.from), pathOf(now, move.to)])) continue
         this.#pending.add(move)
         if (move.type === 'move') this.#bySource.set(keyOf(move.from), move)
       }

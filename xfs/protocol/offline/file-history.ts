@@ -17,7 +17,6 @@ interface PathHistory {
   /** The files and links that the path has held, by `keyOf`. */
   readonly states: Map<string, FileState[]>
   last?: FileState | undefined
-  wasRemoved: boolean
   /** The branch's number of changes when it last changed the path. */
   changesCount: number
 }
@@ -58,10 +57,6 @@ export class FileHistory {
     return this.#paths.get(path)?.last
   }
 
-  wasRemoved(path: string): boolean {
-    return this.#paths.get(path)?.wasRemoved === true
-  }
-
   pathsChangedAfter(changesCount: number): string[] {
     return [...this.#paths].flatMap(([path, history]) => (history.changesCount > changesCount ? path : []))
   }
@@ -85,11 +80,10 @@ export class FileHistory {
     const state =
       inode === undefined ? undefined : { entry: this.#tip.describe(inode), row: this.#tip.tree.inode(inode) }
     if (state?.entry.type === 'directory') return
-    const history: PathHistory = this.#paths.get(path) ?? { states: new Map(), wasRemoved: false, changesCount }
+    const history: PathHistory = this.#paths.get(path) ?? { states: new Map(), changesCount }
     this.#paths.set(path, history)
     this.#statesCount++
     history.changesCount = changesCount
-    history.wasRemoved ||= !state
     if (!state) return
     history.last = state
     const key = keyOf(state.entry)

@@ -50,6 +50,8 @@ interface Pass {
   readonly report: MergeReport
   /** The live paths of the entries that have not kept their names. */
   readonly redirects: ReadonlyMap<string, string>
+  /** Those of them that are the same files as before, which the live side has renamed. */
+  readonly followed: ReadonlySet<string>
   isTraced: boolean
 }
 
@@ -103,11 +105,16 @@ export class Reintegration {
       earlierNames: (inode) => this.#source.history.namesGivenAfter(this.#last?.changesCount ?? 0, inode),
     }
     const redirects = new Map<string, string>()
-    const onRedirected = (path: string, livePath: string): void => void redirects.set(path, livePath)
+    const followed = new Set<string>()
+    const onRedirected = (path: string, livePath: string, isMoved = false): void => {
+      redirects.set(path, livePath)
+      if (isMoved) followed.add(path)
+      else followed.delete(path)
+    }
     const report = isRemoved
       ? refuseAll(branch, new RoostError('VOLUME_NOT_FOUND', `volume ${name} was removed`))
       : await mergeBranch(
-          { ...this.#withHistory(branch, states, writer), trees, onRedirected },
+          { ...this.#withHistory(branch, states, writer), author: writer, trees, onRedirected },
           {
             volume,
             reader,
@@ -122,7 +129,7 @@ export class Reintegration {
     if (passing) throw new RoostError(passing.code, passing.reason)
     await this.#recover(branch, report.refused)
     this.conflictsCount += report.conflicts.length
-    this.#last = { tip, changesCount, branch, report, redirects, isTraced: isRemoved }
+    this.#last = { tip, changesCount, branch, report, redirects, followed, isTraced: isRemoved }
     if (this.#source.isMounted) await this.#trace(volume)
   }
 
@@ -161,7 +168,6 @@ export class Reintegration {
           const entry = state && branchEntry(source, state, path)
           return entry && mayCopy(states, { entry, row: state.row }, writer) ? entry : undefined
         },
-        wasRemoved: (path) => history.wasRemoved(path),
       },
     }
   }
@@ -190,7 +196,7 @@ export class Reintegration {
   async #trace(volume: VolumeSession): Promise<void> {
     const pass = this.#last
     if (!pass || pass.isTraced) return
-    const { tip, branch, report, redirects } = pass
+    const { tip, branch, report, redirects, followed } = pass
     const refused = new Set(report.refused.map(({ path }) => path))
     for (const path of branch.changedPaths()) {
       this.#byPath.delete(path)
@@ -198,16 +204,16 @@ export class Reintegration {
       if (!now) continue
       const { inode } = tip.tree.findExisting({ path }, tip.volume?.owner ?? 0, { isLink: true })
       const shown = identityOf({ ...tip.tree.inode(inode), inode })
+      const isCopy = redirects.has(path) && !followed.has(path)
       // Whatever has this file's number in the grid is another version, into which its handles must not write.
-      const isSetAside =
-        isBranchSerial(now.version) && now.linksCount === 1 && (refused.has(path) || redirects.has(path))
+      const isSetAside = isBranchSerial(now.version) && now.linksCount === 1 && (refused.has(path) || isCopy)
       const live = !refused.has(path) && (await this.#stat(volume, { path: livePathOf(path, redirects) }))
       if (!live || !isSameFile(now, live)) {
         if (isSetAside) this.#byInode.set(inode, { shown })
         continue
       }
       const move = { shown, actual: identityOf(live) }
-      if (!redirects.has(path)) {
+      if (!isCopy) {
         this.#byPath.set(path, move)
         this.#byShown.set(inode, move)
       }

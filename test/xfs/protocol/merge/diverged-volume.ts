@@ -1,5 +1,5 @@
 import type { StoredCatalog } from '../../../../migrations/catalog/index.ts'
-import { Abort, type PeerId } from '../../../../overlay/index.ts'
+import { Abort, asRoostError, type PeerId } from '../../../../overlay/index.ts'
 import type { FileDaemon } from '../../../../sim/files/index.ts'
 import {
   below,
@@ -48,20 +48,29 @@ export class User {
   }
 
   /** Returns the tree in the form that `put` takes. */
-  async tree(directory = '/'): Promise<Record<string, string>> {
+  async tree(directory = '/', skipsClosed = false): Promise<Record<string, string>> {
     const { reader, volume } = this.daemon
     const files: Record<string, string> = {}
     for (const name of (await volume.query('names', { type: 'names', place: { path: directory }, after: '' })).names) {
       const path = below(directory, name)
-      const { type, target, sizeBytes } = await this.look(path)
-      if (type === 'directory') Object.assign(files, { [`${path}/`]: '' }, await this.tree(path))
-      else if (type === 'link') files[path] = `->${target}`
-      else {
-        const chunks = await Array.fromAsync((await reader.open(volume, path)).read(0, sizeBytes, signal))
-        files[path] = chunks.map((chunk) => new TextDecoder().decode(chunk)).join('')
+      try {
+        const { type, target, sizeBytes } = await this.look(path)
+        if (type === 'directory') Object.assign(files, { [`${path}/`]: '' }, await this.tree(path, skipsClosed))
+        else if (type === 'link') files[path] = `->${target}`
+        else {
+          const chunks = await Array.fromAsync((await reader.open(volume, path)).read(0, sizeBytes, signal))
+          files[path] = chunks.map((chunk) => new TextDecoder().decode(chunk)).join('')
+        }
+      } catch (thrown) {
+        if (!skipsClosed || asRoostError(thrown).code !== 'EACCES') throw thrown
       }
     }
     return files
+  }
+
+  /** Returns the files that the member can find and read. */
+  readable(): Promise<Record<string, string>> {
+    return this.tree('/', true)
   }
 }
 

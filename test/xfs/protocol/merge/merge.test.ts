@@ -183,13 +183,35 @@ test('keeps owners and permissions, and shows nobody what either side has hidden
   const attributes = { a: Uint8Array.of(1) }
   expect(await look('/theirs')).toMatchObject({ owner, mode: 0o640, members, modifiedMs: 5, attributes })
   expect(await look('/home.conflict-laptop')).toMatchObject({ owner, mode: 0o700 })
-  for (const path of ['/closed', '/both.conflict-laptop', '/secret.conflict-laptop'])
+  for (const path of ['/closed', '/both.conflict-laptop', '/secret'])
     expect(await look(path)).toMatchObject({ mode: 0o600 })
   expect(await volume.tree()).toMatchObject({
     '/closed': 'live',
-    '/secret': 'old',
+    '/secret': 'branch',
     '/home.conflict-laptop/f': 'branch',
   })
+})
+
+test('if both sides have changed permissions, only those that both allow remain', async () => {
+  const modes = (user: User, of: Record<string, number>) =>
+    Promise.all(Object.entries(of).map(([path, mode]) => chmod(user, path, mode)))
+  const volume = await DivergedVolume.begin({
+    base: (user) => user.put({ '/dir/': '', '/f': '', '/shared/': '', '/wider': '' }),
+    branch: (user) =>
+      modes(user, { '/dir': 0o750, '/f': 0o640, '/shared': 0o751, '/wider': 0o664 }).then(() =>
+        user.put({ '/dir/new': '' }),
+      ),
+    async live(user, other) {
+      await modes(user, { '/dir': 0o1705, '/f': 0o604, '/wider': 0o646 })
+      const changes = [{ of: 'member', member: other.daemon.member.id, rights: 7, isDefault: false }] as const
+      await user.run({ type: 'set-access', place: { path: '/shared' }, changes })
+    },
+  })
+  const expected = { '/dir': 0o1700, '/f': 0o600, '/shared': 0o711, '/wider': 0o644 }
+  expect((await volume.merge()).conflicts).toEqual(Object.keys(expected).map((path) => ({ kind: 'permissions', path })))
+  for (const [path, mode] of Object.entries(expected))
+    expect(await volume.do((user) => user.look(path))).toMatchObject({ mode })
+  expect(await volume.tree()).toHaveProperty(['/dir/new'])
 })
 
 test("a member cannot merge beyond their rights, and a refused rename keeps the file's old name", async () => {

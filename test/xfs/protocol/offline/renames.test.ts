@@ -265,3 +265,75 @@ test('if both sides rename a directory, the member gets a private copy of only w
   const recovered = Array.from(offline.diskOf(1).recovered.values(), (chunks) => Buffer.concat(chunks).toString())
   expect(recovered).toEqual([expect.stringMatching(/^file \/d\/c\/secret: /)])
 })
+
+const hide: Edit = async (user) => {
+  await chmod(user, '/d/b', 0o700)
+  await move(user, 'f b/f')
+}
+const protect: Edit = (user) => move(user, 'f b/f').then(() => chmod(user, '/d/b/f', 0o644))
+
+test.for([
+  ['reach', hide],
+  ['write', protect],
+] as const)('an edit of a moved file that the member may no longer %s is kept in a private copy', async ([, live]) => {
+  const { offline, as } = await diverge((user) => user.put({ '/d/f': 'edit' }), live)
+  await offline.heal()
+  const copy = `/d/f.conflict-${offline.idOf(1)}`
+  const tree = await as(0, (user) => user.tree('/d'))
+  expect([tree['/d/f'], tree['/d/b/f'], tree[copy]]).toEqual([undefined, 'f', 'edit'])
+  expect(await as(0, (user) => user.look(copy))).toMatchObject({ owner: offline.idOf(1), mode: 0o600 })
+  expect(await offline.conflicts(1)).toMatchObject([{ kind: 'closed', path: '/d/f', other: { path: copy } }])
+})
+
+test.for([true, false])('edits during a merge follow a renamed file too (interrupted: %s)', async (isInterrupted) => {
+  const save = (user: User, text: string) => user.put({ '/d/t': text }, 0o666).then(() => move(user, 't f'))
+  const { offline, as } = await diverge(
+    (user) => save(user, '1'),
+    (user) => move(user, 'f b/h'),
+  )
+  afterCommit(offline, 1, async () => {
+    await save(new User(offline.at(1)), '22')
+    if (isInterrupted) throw new Error('interrupted')
+  })
+  await offline.heal()
+  const tree = await as(0, (user) => user.tree('/d'))
+  expect([tree['/d/f'], tree['/d/b/h'], await offline.conflicts(1)]).toEqual([undefined, '22', []])
+})
+
+test("an edit conflicts with the other side's save, and does not follow the backup", async () => {
+  const { offline, as } = await diverge(
+    (user) => user.put({ '/d/f': 'me' }),
+    (user) => move(user, 'f f~').then(() => user.put({ '/d/f': 'you' })),
+  )
+  await offline.heal()
+  const files = { '/d/f': 'you', '/d/f~': 'f', [`/d/f.conflict-${offline.idOf(1)}`]: 'me' }
+  expect(await as(0, (user) => user.tree('/d'))).toMatchObject(files)
+})
+
+test('an edit does not follow its file out of a directory that hides it', async () => {
+  const { offline, as } = await diverge(
+    (user) => chmod(user, '/d/a/own', 0o700).then(() => user.put({ '/d/a/own/gone': 'mine' })),
+    (user) => move(user, 'a/own/gone out'),
+    OWN,
+  )
+  await offline.heal()
+  expect(await as(0, (user) => user.tree('/d'))).toMatchObject({
+    '/d/out': '',
+    [`/d/a/own/gone.conflict-${offline.idOf(1)}`]: 'mine',
+  })
+})
+
+test('commits during a merge go into the same copy of a repository', async () => {
+  const { offline, as } = await diverge(
+    (user) => user.put({ '/d/r.git/main': '1', '/d/r.git/lock': '' }),
+    (user) => user.put({ '/d/r.git/packed': 'p' }),
+    (user) => user.put({ '/d/r.git/': '', '/d/r.git/HEAD': 'h' }, 0o666),
+  )
+  const user = new User(offline.at(1))
+  afterCommit(offline, 1, () => user.put({ '/d/r.git/main': '22' }).then(() => user.remove('/d/r.git/lock')))
+  await offline.heal()
+  const copy = `/d/r.conflict-${offline.idOf(1)}.git`
+  expect(await as(0, (one) => one.tree('/d/r.git'))).toEqual({ '/d/r.git/HEAD': 'h', '/d/r.git/packed': 'p' })
+  expect(await as(0, (one) => one.tree(copy))).toEqual({ [`${copy}/HEAD`]: 'h', [`${copy}/main`]: '22' })
+  expect(await offline.conflicts(2)).toMatchObject([{ path: '/d/r.git', other: { path: copy } }])
+})

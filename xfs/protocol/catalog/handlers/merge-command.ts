@@ -1,11 +1,12 @@
-import { shape, type ApplyContext } from '../../../../overlay/index.ts'
+import { shape, type ApplyContext, type PeerId } from '../../../../overlay/index.ts'
 import { GROUP, type MemberRights } from '../access.ts'
 import type { EntryAccess, MergeAction, MergeStep } from '../merge-messages.ts'
-import type { CatalogReply } from '../messages.ts'
+import type { CatalogQuery, CatalogReply } from '../messages.ts'
 import { wantsDirectory } from '../path.ts'
 import { posixError } from '../posix.ts'
 import type { Inode } from '../rows.ts'
-import type { ResolvedPath } from '../tree.ts'
+import { ROOT, type ResolvedPath } from '../tree.ts'
+import { visiblePathOf } from '../visible-paths.ts'
 import { requireChangeable, requireStaged, setContents } from './content-commands.ts'
 import { requireReachable } from './inode-access.ts'
 import { isSpecialKind } from './mount-commands.ts'
@@ -27,6 +28,23 @@ export function beginMerge(
   const { id } = state.requireVolumeOwner(state.peers.find(owner) ?? -1)
   state.rebuilds.authorizeMerge(id, { node, owner, atMs })
   return { type: 'done' }
+}
+
+export function locateInode(
+  state: CatalogState,
+  query: Extract<CatalogQuery, { readonly type: 'locate' }>,
+  peer: PeerId,
+): CatalogReply {
+  const { tree, peers } = state
+  state.requireAllowed('fs.read', query.by, peer)
+  if (query.inode === ROOT) return { type: 'location', exists: true, path: '/' }
+  const by = peers.find(query.by) ?? -1
+  const names = tree.namesOf(query.inode)
+  const path = names
+    .values()
+    .map((name) => visiblePathOf(tree, name, by, query.knownPath))
+    .find(Boolean)
+  return { type: 'location', exists: names.length > 0, ...(path && { path }) }
 }
 
 /** Applies the steps of a merge. It checks all of them before it changes anything. */
