@@ -21,10 +21,7 @@ const DESCRIPTIONS: Readonly<Record<ConflictKind, (machine: string) => string>> 
 }
 
 const count = z.int().min(0)
-const id = z
-  .string()
-  .max(CONFLICT_ID_CHARS_MAX)
-  .regex(/^\d+-[0-9a-f]+$/)
+const id = z.string().max(CONFLICT_ID_CHARS_MAX)
 const choice = z.enum(CONFLICT_CHOICES)
 
 const versionSchema = z.object({

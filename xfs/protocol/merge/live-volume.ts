@@ -216,7 +216,7 @@ export class LiveVolume {
     const { volume } = this.#target
     const owner = volume.memberId
     if (access.owner === owner || (await volume.known()).owner === owner) return accessOf(access)
-    return access.group
+    return accessOf(access).group
       ? privateAccess({ ...access, owner })
       : { ...accessOf(access), owner, mode: access.mode & 0o1777 }
   }

@@ -1,12 +1,13 @@
 import { equals } from 'uint8arrays/equals'
-import type { Entry, EntryAccess } from '../catalog/index.ts'
+import { isSameSharing, modeUnder, type Entry, type EntryAccess } from '../catalog/index.ts'
 import type { Branch } from './branch.ts'
 
 /** Compares and merges what entries have besides their contents. */
 
 const STICKY = 0o1000
 
-type Rights = EntryAccess['members']
+/** An entry, or only its access. */
+type Accessible = EntryAccess & Partial<Pick<Entry, 'type'>>
 
 /** The changes that give a live entry a branch's metadata. */
 export interface MetadataChanges {
@@ -15,17 +16,19 @@ export interface MetadataChanges {
   readonly modifiedMs?: number
 }
 
-export function accessOf({ mode, owner, group, members, defaults }: EntryAccess): EntryAccess {
+/** A file has only an owner and a mode. The group and ACL in its entry are its directory's. */
+export function accessOf({ type, mode, owner, group, members, defaults }: Accessible): EntryAccess {
+  if (type === 'file' || type === 'link') return { mode, owner }
   return { mode, owner, ...(group && { group }), ...(members && { members }), ...(defaults && { defaults }) }
 }
 
-export function hasSameAccess(one: EntryAccess, other: EntryAccess): boolean {
+export function hasSameAccess(one: Accessible, other: Accessible): boolean {
   return (
     one.mode === other.mode &&
     one.owner === other.owner &&
     hasSameClasses(one, other) &&
     one.defaults?.mode === other.defaults?.mode &&
-    isSameRights(one.defaults?.members, other.defaults?.members)
+    isSameSharing(one.defaults ?? {}, other.defaults ?? {})
   )
 }
 
@@ -63,8 +66,7 @@ function haveDiverged(isSame: (one: Entry, other: Entry) => boolean, base: Entry
  * stay, but give only what the branch has given to everyone.
  */
 export function intersection(live: Entry, now: Entry): EntryAccess {
-  const common = Object.values(now.members ?? {}).reduce((bits, one) => bits & one, now.mode & (now.mode >> 3) & 7)
-  const limit = hasSameClasses(live, now) ? now.mode : (now.mode & ~0o077) | (common << 3) | common
+  const limit = modeUnder(accessOf(live), accessOf(now))
   return { ...accessOf(live), mode: (live.mode & limit) | ((live.mode | now.mode) & STICKY) }
 }
 
@@ -95,18 +97,14 @@ export function privateTo<One extends Entry>({ author }: Pick<Branch, 'author'>,
 
 /** Reports whether a live directory might show its contents to a member from whom the branch's directory hid them. */
 export function exposes(live: EntryAccess, now: EntryAccess): boolean {
-  const isPublic = (now.mode & 0o005) === 0o005 && !now.group && isSameRights(now.members, {})
+  const isPublic = (now.mode & 0o005) === 0o005 && isSameSharing(now, {})
   if (isPublic) return false
   return live.owner !== now.owner || !hasSameClasses(live, now) || (live.mode & ~now.mode & 0o055) !== 0
 }
 
 /** Reports whether the bits for the group and for others apply to the same members. */
-function hasSameClasses(one: EntryAccess, other: EntryAccess): boolean {
-  return one.group === other.group && isSameRights(one.members, other.members)
-}
-
-function isSameRights(one: Rights = {}, other: Rights = {}): boolean {
-  return Object.keys({ ...one, ...other }).every((member) => one[member] === other[member])
+function hasSameClasses(one: Accessible, other: Accessible): boolean {
+  return isSameSharing(accessOf(one), accessOf(other))
 }
 
 function hasSameAttributes({ attributes: one = {} }: Entry, { attributes: other = {} }: Entry): boolean {

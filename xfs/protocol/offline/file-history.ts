@@ -47,7 +47,7 @@ export class FileHistory {
     return [...(this.#names.get(inode)?.values() ?? [])].filter((one) => one.changesCount > changesCount)
   }
 
-  /** Returns the states of a path that have the owner, time and size of a live entry. */
+  /** Returns the states of a path that have the time and size of a live entry. */
   statesLike(path: string, live: Entry): readonly FileState[] {
     return this.#paths.get(path)?.states.get(keyOf(live)) ?? []
   }
@@ -106,6 +106,6 @@ export class FileHistory {
   }
 }
 
-function keyOf({ type, owner, modifiedMs, sizeBytes }: Entry): string {
-  return `${type} ${owner} ${modifiedMs} ${sizeBytes}`
+function keyOf({ type, modifiedMs, sizeBytes }: Entry): string {
+  return `${type} ${modifiedMs} ${sizeBytes}`
 }

@@ -163,9 +163,9 @@ test('keeps owners and permissions, and shows nobody what either side has hidden
     base: (user) => chmod(user, '/', 0o777).then(() => user.put({ '/closed': 'old', '/secret': 'old' })),
     async branch(owner, other) {
       await other.put({ '/theirs': 'branch', '/home/': '', '/home/f': 'branch' }, 0o640)
-      await chmod(other, '/home', 0o700)
       const changes = [{ of: 'member', member: owner.daemon.member.id, rights: 4, isDefault: false }] as const
-      await other.run({ type: 'set-access', place: { path: '/theirs' }, changes })
+      await other.run({ type: 'set-access', place: { path: '/home' }, changes })
+      await chmod(other, '/home', 0o700)
       await other.run({ type: 'set-attributes', place: { path: '/theirs' }, given: { a: Uint8Array.of(1) }, gone: [] })
       await other.run({ type: 'set', place: { path: '/theirs' }, modifiedMs: 5 })
       await owner.put({ '/both': 'branch', '/secret': 'branch' })
@@ -181,8 +181,8 @@ test('keeps owners and permissions, and shows nobody what either side has hidden
   const look = (path: string) => volume.do((user) => user.look(path))
   const [owner, members] = [volume.otherId, { [(await look('/')).owner]: 4 }]
   const attributes = { a: Uint8Array.of(1) }
-  expect(await look('/theirs')).toMatchObject({ owner, mode: 0o640, members, modifiedMs: 5, attributes })
-  expect(await look('/home.conflict-laptop')).toMatchObject({ owner, mode: 0o700 })
+  expect(await look('/theirs')).toMatchObject({ owner, mode: 0o640, modifiedMs: 5, attributes })
+  expect(await look('/home.conflict-laptop')).toMatchObject({ owner, mode: 0o700, members })
   for (const path of ['/closed', '/both.conflict-laptop', '/secret'])
     expect(await look(path)).toMatchObject({ mode: 0o600 })
   expect(await volume.tree()).toMatchObject({
