@@ -199,8 +199,8 @@ test('a merge waits while a group of the same name would show its files to anoth
   const asOwner = new VolumeSession(volumes.of(VOLUME), memberAt(daemonAt(owner), VOLUME, away), parts.host)
   await as(away, async (user) => {
     await asOwner.execute('done', { type: 'set-group', name: 'lab', given: [away], gone: [] })
-    await user.put({ '/secret': 'away' }, 0o640)
-    await user.run({ type: 'set', place: { path: '/secret' }, group: 'lab' })
+    await user.put({ '/lab/': '', '/lab/secret': 'away' }, 0o640)
+    await user.run({ type: 'set', place: { path: '/lab' }, group: 'lab' })
   })
   const ownerRebuilds = (await plan()).map((rebuild) => ({ ...rebuild, owner }))
   await order([owner], { ownerRebuilds })
@@ -214,12 +214,12 @@ test('a merge waits while a group of the same name would show its files to anoth
   expect(merges.notes()).toMatchObject([
     { detail: expect.stringContaining(`would show them to ${third}`), hint: expect.stringContaining('roost fs group') },
   ])
-  expect(await as(owner, (user) => user.tree())).not.toHaveProperty('/secret')
+  expect(await as(owner, (user) => user.tree())).not.toHaveProperty('/lab/secret')
   expect(groupsAt(away).recovery.mayHoldSetAside('volume', VOLUME)).toBe(true)
 
   await setGroup([], [third])
   await as(away, ({ daemon }) => merges.mergeNow(VOLUME, daemon.member))
-  expect(await as(owner, (user) => user.look('/secret'))).toMatchObject({ group: 'lab', mode: 0o640 })
+  expect(await as(owner, (user) => user.look('/lab/secret'))).toMatchObject({ group: 'lab', mode: 0o640 })
   expect(merges.notes()).toEqual([])
 })
 
