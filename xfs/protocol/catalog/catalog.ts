@@ -28,6 +28,7 @@ import {
   acceptGrant,
   acquireLock,
   addConflict,
+  admitResolution,
   addCopy,
   addToDraft,
   amendFile,
@@ -213,6 +214,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if ('isAutomatic' in command && peer !== this.#state.host.runtime.self)
       throw new RoostError('DENIED', "only the catalog's leader may make an automatic snapshot")
     if (command.type === 'delete-key') admitDeleteKey(this.#state, command, peer)
+    if (command.type === 'resolve-conflict') admitResolution(this.#state, command)
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
     if ('word' in command) this.#requireSession(command, command.word.login)
     if ('loan' in command)

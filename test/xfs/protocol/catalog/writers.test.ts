@@ -55,3 +55,15 @@ test('a move does not remove a file that is open for writing', () => {
   close()
   expect(remove()).toEqual({ type: 'done' })
 })
+
+test('resolving a conflict does not discard a file until its writer closes it', () => {
+  const { fixture, close } = withWriter()
+  fixture.execute({ type: 'set-policy', trashMs: 60_000 })
+  fixture.write('/copy', 5)
+  fixture.execute({ type: 'add-conflict', kind: 'changed', machine: 'm', place, copy: 'copy' })
+  const { id } = (fixture.query({ type: 'conflicts', from: '' }) as ReplyOf<'conflicts'>).conflicts[0]!
+  const resolve = (): unknown => fixture.execute({ type: 'resolve-conflict', id, keep: 'other' })
+  expect(resolve).toThrow(fails('EBUSY'))
+  close()
+  expect(resolve()).toEqual({ type: 'done' })
+})

@@ -1,13 +1,21 @@
-import { RoostError } from '../../../../overlay/index.ts'
+import { RoostError, type PeerId } from '../../../../overlay/index.ts'
 import { volumeNameOf } from '../../objects.ts'
 import { CONFLICTS_COUNT_MAX, type ConflictRow } from '../conflict-messages.ts'
 import { idKey } from '../history-rows.ts'
 import type { CatalogReply } from '../messages.ts'
 import { posixError } from '../posix.ts'
 import { ROOT, type ExistingPath } from '../tree.ts'
-import { conflictIdOf, isOpen, openConflictsOf, VERSION_ENTRIES_COUNT_MAX, versionsOf } from './conflict-queries.ts'
+import {
+  conflictIdOf,
+  isOpen,
+  openConflictsOf,
+  VERSION_ENTRIES_COUNT_MAX,
+  versionsOf,
+  type OpenConflict,
+} from './conflict-queries.ts'
 import type { CatalogState, CommandOf } from './state.ts'
 import { renameEntry, unlink } from './tree-commands.ts'
+import { filesBeingWritten } from './writers.ts'
 
 /**
  * A conflict is a row that points at two names in one directory. It holds no data and grants no rights: resolving it does
@@ -44,16 +52,33 @@ function isSameConflict(one: ConflictRow, other: ConflictRow): boolean {
   return one.copy !== undefined || (one.name === other.name && one.kind === other.kind)
 }
 
+/** Throws `EBUSY` if the version that would be discarded is open for writing, and so may not be finished. */
+export function admitResolution(state: CatalogState, { by, id, keep }: CommandOf<'resolve-conflict'>): void {
+  const open = findConflict(state, by, id)
+  if (!open || keep === 'both') return
+  const written = filesBeingWritten(state)
+  const isBusy = versionsOf(state.tree, open)[keep === 'other' ? 'current' : 'other'].some(({ inode }) =>
+    written.has(inode),
+  )
+  // The sender is not authorised yet, so the error names no path.
+  if (isBusy) throw posixError('EBUSY', `conflict ${id}`, 'the version to discard is open for writing')
+}
+
+function findConflict(state: CatalogState, member: PeerId, id: string): OpenConflict | undefined {
+  const key = idKey(Number.parseInt(id, 10))
+  const [open] = openConflictsOf(state, member, key)
+  return open?.key === key ? open : undefined
+}
+
 /** Keeps one version or both. It checks everything before it changes anything. */
 export function resolveConflict(state: CatalogState, command: CommandOf<'resolve-conflict'>, by: number): CatalogReply {
   const { tree, rows } = state
   const { id, keep, atMs } = command
   const volume = volumeNameOf(state.requireVolume().id)
-  const key = idKey(Number.parseInt(id, 10))
-  const [open] = openConflictsOf(state, command.by, key)
+  const open = findConflict(state, command.by, id)
   const hint = `list the conflicts again with \`roost fs conflicts ${volume}\``
-  if (open?.key !== key) throw new RoostError('ENOENT', `volume ${volume} has no conflict ${id}`, { hint })
-  const { row, path } = open
+  if (!open) throw new RoostError('ENOENT', `volume ${volume} has no conflict ${id}`, { hint })
+  const { key, row, path } = open
   const versions = versionsOf(tree, open)
   if (keep !== 'both' && conflictIdOf(state, open, versions) !== id)
     throw new RoostError('ESTALE', `${path}: a version has changed since the conflict was listed`, { hint })
