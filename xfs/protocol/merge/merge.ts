@@ -112,7 +112,7 @@ class Merge implements Tally {
 
   /** Returns the Git directories whose paths must not merge one by one. */
   async #separateRepositories(parts: MoveDependencies): Promise<Set<string>> {
-    const inside = Iterator.from(this.#branch.changedPaths()).filter((path) => gitDirectoryOf(path))
+    const inside = [...this.#branch.changedPaths()].filter((path) => gitDirectoryOf(path))
     const apart = new Set<string>()
     for (const [top, paths] of Map.groupBy(inside, (path) => gitDirectoryOf(path)!)) {
       const attempt = async (path: string, step: () => Promise<void>): Promise<void> => {

@@ -45,7 +45,8 @@ export class Repository {
     if (!found && (base?.type !== 'directory' || now?.type !== 'directory')) return false
     const top = found && (await live.look(found.path))
     if (top) this.#originals.set(this.#path, top)
-    const theirs = new Set(await Array.fromAsync(this.#liveChanges(this.#path, found?.path)))
+    const theirs = new Set<string>()
+    for await (const path of this.#liveChanges(this.#path, found?.path)) theirs.add(path)
     const [hasOurWork, hasTheirWork] = [ours, [...theirs]].map((paths) => paths.some((path) => !this.#isIndex(path)))
     if (hasOurWork && hasTheirWork) {
       if (now?.type === 'directory') await this.#saveBeside(now, found)

@@ -40,10 +40,7 @@ export function locateInode(
   if (query.inode === ROOT) return { type: 'location', exists: true, path: '/' }
   const by = peers.find(query.by) ?? -1
   const names = tree.namesOf(query.inode)
-  const path = names
-    .values()
-    .map((name) => visiblePathOf(tree, name, by, query.knownPath))
-    .find(Boolean)
+  const path = names.map((name) => visiblePathOf(tree, name, by, query.knownPath)).find(Boolean)
   return { type: 'location', exists: names.length > 0, ...(path && { path }) }
 }
 
