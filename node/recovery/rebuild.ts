@@ -28,7 +28,7 @@ export interface RecoveryScope {
 
 /**
  * Reports the groups that have lost their quorum. With `isConfirmed`, also rebuilds them and waits until they work. A member
- * who is not an admin rebuilds only their own volumes, and the job logs of their own machines.
+ * who is not an admin rebuilds only their own volumes or, with `jobLogs`, the logs of their own machines.
  */
 export async function recoverGroups(
   parts: RecoveryDependencies,
@@ -50,7 +50,7 @@ export async function recoverGroups(
   if (isConfirmed) {
     const { admin } = parts.vo
     const isAdmin = admin.canSign
-    const chosen = isAdmin ? lost : selectOwned(parts, lost, contents)
+    const chosen = isAdmin ? lost : selectOwned(parts, lost, contents, jobLogs ? 'jobs' : 'volume')
     const orders = chosen.flatMap((quorum) =>
       quorum.best ? orderRebuild(quorum.best, quorum, parts.network.runtime.rng) : [],
     )
@@ -89,8 +89,11 @@ function selectOwned(
   { vo }: RecoveryDependencies,
   lost: readonly GroupQuorum[],
   contents: ReadonlyMap<string, GroupContents>,
+  kind: string,
 ): GroupQuorum[] {
-  const owned = lost.filter(({ best }) => best && contents.get(best.id)?.owner === vo.admin.member)
+  const owned = lost.filter(
+    ({ group, best }) => best && splitGroupId(group).kind === kind && contents.get(best.id)?.owner === vo.admin.member,
+  )
   if (owned.length === 0 && lost.length > 0) vo.admin.requireCanSign()
   return owned
 }

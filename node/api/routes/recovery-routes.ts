@@ -102,7 +102,7 @@ export const routes = {
     ...recovery,
     summary: 'Rebuild those groups from their surviving replicas',
     description:
-      'A member who is not an admin rebuilds only the volumes that they own, and the job logs of their machines.',
+      'A member who is not an admin rebuilds only the volumes that they own.',
   }),
   previewVolume: route('GET /vo/recovery/volumes/{volume}', {
     access: { callers: LOCAL },
