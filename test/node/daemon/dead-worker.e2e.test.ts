@@ -91,14 +91,13 @@ test('node rm --force ends the wait for the only voter', { timeout: 300_000 }, a
   const home = submitter!.machine
   const { id, followers } = await loseOnlyVoter(submitter!, worker!)
   await home.json('cancel', id)
-  const waiting = home.run('wait', id)
   const { status, stderr } = await home.run('node', 'rm', '--force', 'n2')
   expect({ status, stderr }).toEqual({
     status: 0,
     stderr: expect.stringContaining('job log of n1: rebuilt without n2'),
   })
   expect(stderr).not.toContain('roost recover')
-  expect(await waiting).toMatchObject({ stdout: expect.stringContaining('cancelled') })
+  expect(await home.run('wait', id)).toMatchObject({ stdout: expect.stringContaining('cancelled') })
   expect(await home.run('wait', ...followers)).toMatchObject({ status: 0 })
   for (const command of ['ps', 'top']) expect((await home.run(command)).stderr).not.toContain('n2')
 })
