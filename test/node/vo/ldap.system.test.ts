@@ -91,6 +91,7 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
         `access to dn.exact="${user('hidden')}" by * none`,
         `access to dn.exact="${group('secret')}" attrs=member by * none`,
         `access to dn.exact="${group('covert')}" attrs=memberUid by * none`,
+        `access to dn.exact="${group('unseen')}" by * none`,
         'access to * by users read by anonymous auth',
       ].join('\n'),
       ldif: [
@@ -116,7 +117,9 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
         ofNames('abroad', [user('asmith'), `uid=x,ou=far,${SUFFIX}`]),
         ofNames('outer', [group('inner'), user('user1')]),
         ofNames('strangers', [user('user1')]),
-        ofNames('partly', [user('asmith'), user('hidden')]),
+        ofNames('partly', [user('asmith'), user('hidden'), `cn=Left\\, A,${PEOPLE}`]),
+        ofNames('unseen', [user('bjones')]),
+        ofNames('above', [user('asmith'), group('unseen')]),
         ofNames('secret', [user('bjones')]),
         ofNames('around', [user('asmith'), group('secret')]),
         posix('covert', 'bjones'),
@@ -194,6 +197,16 @@ describe.skipIf(!hasSlapd)('roost vo group sync', { timeout: 120_000 }, () => {
     ['an unreadable user', { groups: { kept: group('partly') } }, `cannot be read: ${user('hidden')}`],
     ['a nested group with unreadable members', { groups: { kept: group('around') } }, `read: ${group('secret')}`],
     ['a nested POSIX group with unreadable members', { groups: { kept: group('beyond') } }, `read: ${group('covert')}`],
+    [
+      'a nested group with unreadable members, in spite of ignore-missing',
+      { groups: { kept: group('around') }, 'ignore-missing': true },
+      `read: ${group('secret')}`,
+    ],
+    [
+      'an unreadable nested group, in spite of ignore-missing',
+      { groups: { kept: group('above') }, 'ignore-missing': true },
+      `read: ${group('unseen')}`,
+    ],
     [
       'an anonymous search that sees nothing',
       { 'bind-dn': undefined, 'password-file': undefined },

@@ -12,8 +12,10 @@ interface LdapUser {
 
 export interface LdapGroup {
   readonly users: readonly LdapUser[]
-  /** The logins and names that the group lists, but whose entries are deleted or unreadable. */
+  /** The logins and names of the users whom the group lists, but whose entries are deleted or unreadable. */
   readonly missing: readonly string[]
+  /** The names of the nested groups whose members are unreadable, and of the unreadable entries that may be groups. */
+  readonly unreadGroups: readonly string[]
 }
 
 /** The most entries to read one by one for a group: nested groups, and users outside the base. */
@@ -68,6 +70,8 @@ export class LdapDirectory {
     if (!top || !isGroupEntry(top)) throw failure(`${name} is not a group, does not exist, or is unreadable`)
     const users = new Set<LdapEntry>()
     const missing = new Set<string>()
+    const unreadNames: string[] = []
+    const unreadGroups: string[] = []
     const seen = new Set([name.toLowerCase()])
     // The iteration also visits the groups that it adds.
     const groups = [top]
@@ -86,9 +90,10 @@ export class LdapDirectory {
         const entry = entries[at]
         if (entry && isGroupEntry(entry)) {
           groups.push(entry)
-          if (await this.#hidesMembers(dn, entry)) missing.add(dn)
+          if (await this.#hidesMembers(dn, entry)) unreadGroups.push(dn)
         } else if (entry && this.#loginsOf(entry).length > 0) users.add(entry)
-        else missing.add(dn)
+        else if (entry?.has('objectclass')) missing.add(dn)
+        else unreadNames.push(dn)
       }
       for (const login of logins) {
         const user = this.#withLogin(login)
@@ -96,7 +101,24 @@ export class LdapDirectory {
         else missing.add(login)
       }
     }
-    return { users: [...users].map((entry) => this.#userOf(entry)), missing: [...missing] }
+    const isUserName = this.#userNameTest(users, groups)
+    for (const dn of unreadNames)
+      if (isUserName(dn)) missing.add(dn)
+      else unreadGroups.push(dn)
+    return { users: [...users].map((entry) => this.#userOf(entry)), missing: [...missing], unreadGroups }
+  }
+
+  /**
+   * Returns a test of whether an unreadable entry is a user. A server says nothing about it, so only its name can tell: it
+   * starts with the login attribute, or lies beside some of these users and none of these groups.
+   */
+  #userNameTest(users: Iterable<LdapEntry>, groups: readonly LdapEntry[]): (dn: string) => boolean {
+    const parentsOf = (entries: Iterable<LdapEntry>): Set<string> =>
+      new Set(Array.from(entries, (entry) => parentOf(nameOf(entry))))
+    const userParents = parentsOf(users)
+    for (const parent of parentsOf(groups)) userParents.delete(parent)
+    const prefix = `${this.#file['login-attribute'].toLowerCase()}=`
+    return (dn) => dn.toLowerCase().startsWith(prefix) || userParents.has(parentOf(dn.toLowerCase()))
   }
 
   get #userAttributes(): string[] {
@@ -199,6 +221,10 @@ function membersOf(group: LdapEntry): string[] {
 
 function nameOf(entry: LdapEntry): string {
   return entry.get('dn')![0]!.toLowerCase()
+}
+
+function parentOf(dn: string): string {
+  return dn.replace(/^(?:\\.|[^\\,])*,?/s, '')
 }
 
 function failure(message: string): RoostError {

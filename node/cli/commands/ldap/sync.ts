@@ -83,7 +83,11 @@ export async function syncGroups(session: Session, [path = '']: readonly string[
 }
 
 /** A server reports an entry that `bind-dn` may not read just like one that was deleted. */
-function requireWhole({ missing }: LdapGroup, dn: string, file: SyncFile): void {
+function requireWhole({ missing, unreadGroups }: LdapGroup, dn: string, file: SyncFile): void {
+  if (unreadGroups.length > 0)
+    throw new RoostError('LDAP_FAILED', `${dn} may have nested groups that cannot be read: ${someOf(unreadGroups)}`, {
+      hint: 'let `bind-dn` read them and their members, or remove them from the LDAP group; `ignore-missing` covers only users',
+    })
   if (missing.length > 0 && !file['ignore-missing'])
     throw new RoostError('LDAP_FAILED', `${dn} lists entries that cannot be read: ${someOf(missing)}`, {
       hint: 'check `base` and what `bind-dn` may read; if they were deleted, remove them from the LDAP group or set `ignore-missing: true`',
