@@ -1,3 +1,4 @@
+import { resolvesWithin } from '../../lib/common/index.ts'
 import type { Host, Plugin, RunningPlugin } from '../../overlay/contract/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 
@@ -23,15 +24,4 @@ export async function startWithin(plugin: Plugin, host: Host): Promise<RunningPl
 export async function stopWithin({ name }: Pick<Plugin, 'name'>, running: RunningPlugin): Promise<void> {
   if (!(await resolvesWithin(running.stop(), STOP_MS)))
     throw new RoostError('TIMEOUT', `${name} did not stop within ${STOP_MS / 1000} s`)
-}
-
-async function resolvesWithin(work: Promise<unknown>, limitMs: number): Promise<boolean> {
-  const late = Promise.withResolvers<boolean>()
-  const timer = setTimeout(() => late.resolve(false), limitMs)
-  try {
-    // A plugin in JavaScript may return no promise.
-    return await Promise.race([Promise.resolve(work).then(() => true), late.promise])
-  } finally {
-    clearTimeout(timer)
-  }
 }
