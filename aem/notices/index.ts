@@ -1,4 +1,3 @@
-export { checkMailCommand } from './mail-check.ts'
 export { Notifier } from './notifier.ts'
 export { relayReplySchema, relayRequestSchema, type AskReplica } from './relay.ts'
 export { NoticeSender } from './sender.ts'

@@ -1,5 +1,5 @@
+import { checkMailCommand } from '../../../lib/common/index.ts'
 import type { Caller, MemberJobs, PluginCheck, RunningPlugin, Workload } from '../../../overlay/contract/index.ts'
-import { checkMailCommand } from '../../notices/index.ts'
 import { EXTENSIONS_COUNT_MAX, requireWithinQueue } from '../../protocol/index.ts'
 import {
   EventApi,
@@ -36,7 +36,7 @@ export function createApi(parts: Parts): Omit<RunningPlugin, 'stop'> {
       ...launcher.checks(),
       ...(gpus?.checks() ?? []),
       ...isolation.checks(),
-      ...checkMailCommand(parts.settings.mailCommand),
+      ...checkMailCommand(parts.settings.mailCommand, 'plugins.aem.mail'),
       ...logChecksOf(parts),
       ...(sharing.ledger ? [sharing.ledger.check()] : []),
     ],

@@ -1,6 +1,12 @@
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { DeliveryError, PermanentDeliveryError, pipeToCommand, postWebhook } from '../../../lib/common/index.ts'
+import {
+  checkMailCommand,
+  DeliveryError,
+  PermanentDeliveryError,
+  pipeToCommand,
+  postWebhook,
+} from '../../../lib/common/index.ts'
 import { isPrivateEndpoint } from '../../../lib/http/index.ts'
 import type { Host, MailSetting, PluginCheck } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
@@ -73,7 +79,7 @@ export class Sender {
   }
 
   checks(): PluginCheck[] {
-    return Object.entries(this.#allowed).flatMap(([key, names]) =>
+    const strangers = Object.entries(this.#allowed).flatMap(([key, names]): PluginCheck[] =>
       names
         .filter((name) => !this.#trust.members?.get(name))
         .map((name) => ({
@@ -83,6 +89,8 @@ export class Sender {
           hint: 'use the full id from `roost vo members --json`',
         })),
     )
+    // The job plugin checks its own command.
+    return [...strangers, ...(this.#mailsForAll ? checkMailCommand(this.#mailCommand, 'plugins.monitor.mail') : [])]
   }
 
   async #deliver(recipient: Recipient, notification: AlertNotification): Promise<void> {

@@ -126,3 +126,10 @@ test.each([
   expect(await send(who, { type: 'webhook', to: url }, settings)).toMatchObject({ state })
   expect(await send(who, { type: 'mail', to: 'ops' }, {}, 'cat')).toMatchObject({ state })
 })
+
+test('names the missing program of its own mail command', () => {
+  const host = { config: { mail: 'no-such-mailer -t' }, trust: {} }
+  expect(new Sender(host as never, new AbortController().signal).checks()).toMatchObject([
+    { state: 'failed', hint: expect.stringContaining('plugins.monitor.mail') },
+  ])
+})
