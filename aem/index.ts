@@ -1,5 +1,5 @@
 import { existsSync, lstatSync, readFileSync } from 'node:fs'
-import type { Plugin } from '../overlay/contract/index.ts'
+import type { Plugin, PluginCheck } from '../overlay/contract/index.ts'
 import type { submitFromDirectory } from './commands/index.ts'
 
 const CACHES =
@@ -95,6 +95,10 @@ export const plugin: Plugin = {
       slurm: "use the grid through Slurm's commands",
     },
     load: async () => (await import('./commands/index.ts')).commands,
+    trials: async ({ fetch }) => {
+      const response = await fetch('http://roost/aem/kerberos/test', { method: 'POST' })
+      return response.ok ? ((await response.json()) as { readonly checks: readonly PluginCheck[] }).checks : []
+    },
   },
   consoleActions: async () => (await import('./commands/index.ts')).consoleActions,
   plainRoutes: async () => (await import('./commands/v1/index.ts')).plainRoutes(),

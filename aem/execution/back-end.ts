@@ -27,6 +27,8 @@ export interface BackEnd extends Launcher, Suspender {
   attributes(): Attributes
   /** Returns the checks shown by `roost doctor`. */
   checks(): readonly PluginCheck[]
+  /** Asks the realm for a ticket from each usable keytab, and returns the findings. */
+  tryKerberos?(): Promise<PluginCheck[]>
   /** Returns a unit's directory. Throws `UNIT_NOT_FOUND` if it was removed or the unit never ran here. */
   directoryOf(unitId: UnitId): UnitDirectory
   orderOf(unitId: UnitId): UnitOrder | undefined
@@ -54,5 +56,5 @@ export interface BackEnd extends Launcher, Suspender {
   /** Frees `wantedBytes` of members' unused cache directories, and `neededBytes` even if they are in use. */
   shrinkMemberCaches?(wantedBytes: number, neededBytes: number): Promise<void>
   /** Stops monitoring. Units keep running, and `recover` finds them after a restart. */
-  close(): void
+  close(): void | Promise<void>
 }

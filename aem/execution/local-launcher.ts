@@ -405,6 +405,10 @@ export class LocalLauncher implements BackEnd {
     return [...checkCapabilities(capabilities), ...parts.flatMap((part) => part?.checks() ?? [])]
   }
 
+  async tryKerberos(): Promise<PluginCheck[]> {
+    return (await this.#dependencies.kerberos?.tryAll()) ?? []
+  }
+
   attributes(): Attributes {
     return {
       ...this.#dependencies.environments?.attributes(),

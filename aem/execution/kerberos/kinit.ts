@@ -14,7 +14,7 @@ export interface KerberosSettings {
   readonly members: ReadonlyMap<string, KeytabEntry>
 }
 
-interface KeytabEntry {
+export interface KeytabEntry {
   readonly principal: string
   readonly keytab: string
 }

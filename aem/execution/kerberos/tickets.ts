@@ -1,12 +1,12 @@
 import { statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
-import { startTask, type Repeating, type TaskHost } from '../../../lib/common/index.ts'
+import { resolvesWithin, startTask, type Repeating, type TaskHost } from '../../../lib/common/index.ts'
 import type { Log, PluginCheck } from '../../../overlay/contract/index.ts'
-import { RoostError, type Attributes } from '../../../overlay/index.ts'
+import { RoostError, Semaphore, type Attributes } from '../../../overlay/index.ts'
 import { KERBEROS_ATTRIBUTE, kerberosTagOf, principalOf, setupFailure, type UnitOrder } from '../../protocol/index.ts'
 import { findProgram } from '../system/index.ts'
 import { hasEnded, noteInOutput, requireNotCancelled, type Unit } from '../unit.ts'
-import { runKinit, type KerberosSettings, type Ticket } from './kinit.ts'
+import { runKinit, type KerberosSettings, type KeytabEntry, type Ticket } from './kinit.ts'
 import { destroyTicket, installTicket } from './unit-ticket.ts'
 
 interface Dependencies {
@@ -25,7 +25,7 @@ interface Renewal {
   readonly hasFailed: boolean
 }
 
-/** How a member's last request failed. */
+/** How the last request with a keytab failed. */
 interface Failure {
   readonly message: string
   /** The version of the keytab that was used (see `versionOf`). */
@@ -48,6 +48,10 @@ const RETRY_MS_MAX = 60_000
 const RETRY_MS_RESTARTED = 5_000
 /** How long the advertised members are not checked against the disk again. */
 const OFFER_MS = 2_000
+/** How long `roost doctor` waits for the realm, and how many keytabs it tries at once. */
+const TRIAL_MS = 20_000
+const TRIALS_COUNT_MAX = 8
+const HINT = 'see docs/operations/lending.md#kerberos-tickets'
 
 /**
  * Gives units the Kerberos tickets of their members, and replaces each when half of its lifetime is over. Every ticket
@@ -57,7 +61,7 @@ export class KerberosTickets {
   readonly #dependencies: Dependencies
   readonly #kinit = findProgram('kinit')
   readonly #closing = new AbortController()
-  /** By member: the request that is under way, or else the ticket that may still be reused. */
+  /** By `keyOf`, like the failures: the request that is under way, or else the ticket that may still be reused. */
   readonly #recent = new Map<string, Promise<Ticket>>()
   readonly #failures = new Map<string, Failure>()
   readonly #renewals = new Map<Unit, Renewal>()
@@ -107,12 +111,36 @@ export class KerberosTickets {
   }
 
   checks(): PluginCheck[] {
-    return [...this.#dependencies.settings.members].flatMap(([member, { principal, keytab }]) => {
-      const problem = this.#problemOf(member) ?? this.#failureOf(member, keytab)
+    return [...this.#dependencies.settings.members].flatMap(([member, entry]) => {
+      const problem = this.#problemOf(member) ?? this.#failureOf(entry)
       if (problem === undefined) return []
-      const detail = `jobs get no ticket for ${principal} from ${keytab}: ${problem}`
-      return { name: 'kerberos', state: 'warning', detail, hint: 'see docs/operations/lending.md#kerberos-tickets' }
+      const detail = `jobs get no ticket for ${entry.principal} from ${entry.keytab}: ${problem}`
+      return { name: 'kerberos', state: 'warning', detail, hint: HINT }
     })
+  }
+
+  /** Gets a ticket for each member as a job would, so never from a rejected keytab. The result includes `checks`. */
+  async tryAll(): Promise<PluginCheck[]> {
+    const { members } = this.#dependencies.settings
+    const turns = new Semaphore(TRIALS_COUNT_MAX)
+    let isOver = false
+    let servedCount = 0
+    const tryOne = async ([member, entry]: [string, KeytabEntry]): Promise<void> => {
+      if (isOver || this.#problemOf(member) !== undefined) return
+      await this.#ticketOf(entry)
+      servedCount++
+    }
+    // A failure is recorded for `checks`.
+    const trials = Promise.allSettled(Array.from(members, (mapping) => turns.run(() => tryOne(mapping))))
+    const isWhole = await resolvesWithin(trials, TRIAL_MS)
+    isOver = true
+    const checks = this.checks()
+    const name = 'kerberos'
+    if (!isWhole)
+      checks.push({ name, state: 'warning', detail: `the realm took over ${TRIAL_MS / 1_000} s`, hint: HINT })
+    if (servedCount > 0)
+      checks.push({ name, state: 'ok', detail: `got a ticket for ${servedCount} of ${members.size} mapped members` })
+    return checks
   }
 
   /** Stops renewing. Running units keep their tickets for the next daemon. */
@@ -125,22 +153,22 @@ export class KerberosTickets {
     const entry = this.#dependencies.settings.members.get(member)
     if (!entry) return 'its owner has not mapped the member to a principal'
     if (!this.#kinit) return "MIT's kinit was not installed when the daemon started"
-    const rejection = REJECTED.exec(this.#failureOf(member, entry.keytab) ?? '')?.[0]
+    const rejection = REJECTED.exec(this.#failureOf(entry) ?? '')?.[0]
     if (rejection) return `the realm rejected the keytab (${rejection}), so it is not used until its file changes`
     return this.#dependencies.keytabProblem(member, entry.keytab)
   }
 
   /** Returns why the last request failed, if it did and the keytab is still the same. */
-  #failureOf(member: string, keytab: string): string | undefined {
-    const failure = this.#failures.get(member)
-    return failure && failure.keytabVersion === versionOf(keytab) ? failure.message : undefined
+  #failureOf(entry: KeytabEntry): string | undefined {
+    const failure = this.#failures.get(keyOf(entry))
+    return failure && failure.keytabVersion === versionOf(entry.keytab) ? failure.message : undefined
   }
 
   async #install(unit: Unit): Promise<void> {
     const member = principalOf(unit.order)
     const problem = this.#problemOf(member)
     if (problem !== undefined) throw new Error(problem)
-    const ticket = await this.#ticketOf(member)
+    const ticket = await this.#ticketOf(this.#dependencies.settings.members.get(member)!)
     if (hasEnded(unit) || this.#closing.signal.aborted) return
     installTicket(unit, ticket)
     const { requestedAtMs, lifetimeMs } = ticket
@@ -148,23 +176,23 @@ export class KerberosTickets {
     this.#schedule(unit, { dueAtMs: requestedAtMs + lifetimeMs / 2, retryMs, hasFailed: false })
   }
 
-  async #ticketOf(member: string): Promise<Ticket> {
-    const earlier = this.#recent.get(member)
+  async #ticketOf(entry: KeytabEntry): Promise<Ticket> {
+    const key = keyOf(entry)
+    const earlier = this.#recent.get(key)
     const ticket = earlier && (await earlier)
     if (ticket && Date.now() - ticket.requestedAtMs < Math.min(ticket.lifetimeMs / 4, REUSE_MS)) return ticket
     // Another unit may have asked while this one waited.
-    const latest = this.#recent.get(member)
+    const latest = this.#recent.get(key)
     if (latest && latest !== earlier) return latest
     const { settings, scratch } = this.#dependencies
-    const entry = settings.members.get(member)!
     const keytabVersion = versionOf(entry.keytab)
     const request = runKinit({ kinit: this.#kinit!, scratch }, settings, entry, this.#closing.signal)
-    this.#recent.set(member, request)
+    this.#recent.set(key, request)
     request.then(
-      () => this.#failures.delete(member),
+      () => this.#failures.delete(key),
       ({ message }: Error) => {
-        this.#failures.set(member, { message, keytabVersion })
-        this.#recent.delete(member)
+        this.#failures.set(key, { message, keytabVersion })
+        this.#recent.delete(key)
       },
     )
     return request
@@ -212,6 +240,11 @@ export class KerberosTickets {
     const entry = this.#dependencies.settings.members.get(principalOf(order))
     return entry ? message.replaceAll(entry.keytab, 'KEYTAB').replaceAll(entry.principal, 'PRINCIPAL') : message
   }
+}
+
+/** Identifies credentials. Members who share them also share one attempt, because the realm counts attempts by principal. */
+function keyOf({ principal, keytab }: KeytabEntry): string {
+  return JSON.stringify([principal, keytab])
 }
 
 /** Returns a text that changes when a file is written, touched or replaced. */

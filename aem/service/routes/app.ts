@@ -7,6 +7,7 @@ import { folderRoutes, routes as folders } from './folders.ts'
 import type { RouteHandlers } from './handlers.ts'
 import { inJobRoutes, routes as inJob } from './in-job.ts'
 import { isolationRoutes, routes as isolation } from './isolation.ts'
+import { kerberosRoutes, routes as kerberos } from './kerberos.ts'
 import { routes as jobs, submitAndInspectRoutes } from './jobs.ts'
 import { notificationRoutes, routes as notifications } from './notifications.ts'
 import { routes as reach, reachRoutes } from './reach.ts'
@@ -23,6 +24,7 @@ export const JOB_ROUTES: RouteTable = routeTable(
   folders,
   inJob,
   isolation,
+  kerberos,
   jobs,
   notifications,
   reach,
@@ -41,6 +43,7 @@ export function jobRoutes(handlers: RouteHandlers) {
     .route('/', diagnosticRoutes(handlers))
     .route('/', inJobRoutes(handlers))
     .route('/', isolationRoutes(handlers))
+    .route('/', kerberosRoutes(handlers))
     .route('/', notificationRoutes(handlers))
     .route('/', reachRoutes(handlers))
     .route('/', stepRoutes(handlers))

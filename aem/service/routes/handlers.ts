@@ -59,7 +59,7 @@ export interface RouteHandlers {
   readonly submitterFiles: SubmitterFiles
   readonly notices: NoticeSender
   readonly reach: UnitReach
-  readonly launcher: Pick<BackEnd, 'ownsPort'>
+  readonly launcher: Pick<BackEnd, 'ownsPort' | 'tryKerberos'>
   readonly steps: StepService
   readonly savedFiles: LazySavedFiles
 }

@@ -20,6 +20,8 @@ const checkSchema = z.object({
   hint: z.string().optional(),
 })
 
+export const findings = json(z.object({ checks: z.array(checkSchema) }), 'The findings')
+
 export const routes = {
   show: route('GET /isolation', {
     summary: "Show how this node isolates other members' jobs",
@@ -40,7 +42,7 @@ export const routes = {
     audit: { action: 'node.test-jobs', fields: 'all' },
     description: 'A GPU that fails its test is not offered until it passes.',
     request: { body: jsonBody(testSchema) },
-    responses: json(z.object({ checks: z.array(checkSchema) }), 'The findings'),
+    responses: findings,
   }),
 }
 

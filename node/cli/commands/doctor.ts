@@ -48,10 +48,8 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
         port: settings.port,
         daemonRuns: daemon.runs,
       })
-  // The daemon's check replaces a local check of the same name.
-  const reported = new Set(daemon.checks.map((check) => check.name))
-  let checks = [...local.filter((check) => !reported.has(check.name)), ...daemon.checks]
-  if (daemon.runs && !shared) checks.push(...(await trialChecks(session)))
+  let checks = withNewer(local, daemon.checks)
+  if (daemon.runs && !shared) checks = withNewer(checks, await trialChecks(session))
   checks.push(...(await configurationChecks(session)))
   checks.push(...(await serviceChecks(location.dataDir, session.host.env, location.dev !== undefined)))
   checks.push(...(shared ? [] : await setupChecks(session, location.dataDir)), ...tested)
@@ -65,6 +63,12 @@ export async function doctor(session: Session, _args: readonly string[], flags: 
   if (toDo.length > 0) session.output.line('')
   for (const line of new Set(toDo.map(({ name, hint }) => `${name}: ${hint}`))) session.output.line(line)
   if (checks.some((check) => check.state === 'failed')) throw new QuietExit(EXIT.failed)
+}
+
+/** Adds checks, which replace the earlier ones of the same name. */
+function withNewer(earlier: readonly Check[], newer: readonly Check[]): Check[] {
+  const names = new Set(newer.map(({ name }) => name))
+  return [...earlier.filter(({ name }) => !names.has(name)), ...newer]
 }
 
 /** Lets the built-in plugins try the outside systems that this machine is configured to use. */

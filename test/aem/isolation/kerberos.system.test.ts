@@ -124,6 +124,12 @@ describe.skipIf(NO_OWNERS || !hasKdc || !hasSlapd)('a job with `kerberos`', { ti
     expect((await alice.ask(`/aem/jobs/${id}`)).attempt).toBeGreaterThan(1)
   })
 
+  test('is tried by doctor, which then forgets the outage', async () => {
+    expect((await bob.run('doctor')).stdout.match(/^\w+ +kerberos .*/gm)).toEqual([
+      expect.stringMatching(/^ok .*got a ticket for 1 of 1 mapped members/),
+    ])
+  })
+
   test('is accepted by a service, sees no keytab, and leaves no ticket behind', async () => {
     const script = `${whoami()}; stat -c %a "\${KRB5CCNAME#FILE:}"; find /usr/src -type f; ls -A`
     expect(await outputOf(alice.run('run', '--kerberos', ...on('bob'), script))).toBe(`${ALICE}600\n/usr/src/README\n`)
@@ -218,6 +224,17 @@ describe.skipIf(NO_OWNERS || !hasKdc || !hasSlapd)('a job with `kerberos`', { ti
     kadmin('modprinc -maxlife 1h asmith', `ktadd -k ${at('src/keys/asmith.keytab')} asmith`)
     await untilOffered(2)
     expect(await outputOf(alice.run('run', '--kerberos', ...on('bob'), whoami()))).toBe(ALICE)
+  })
+
+  test('has doctor find an outdated keytab before any job, with one attempt', async () => {
+    await bob.kill(bob.daemon!)
+    kadmin('cpw -randkey asmith')
+    bob.daemon = await bob.up()
+    for (const _run of [1, 2]) expect((await bob.run('doctor')).stdout).toMatch(/kerberos .* rejected the keytab/)
+    expect(readFileSync(at('kdc/log'), 'utf8').match(/PREAUTH_FAILED/g)).toHaveLength(2)
+    kadmin(`ktadd -k ${at('src/keys/asmith.keytab')} asmith`)
+    expect((await bob.run('doctor')).stdout).toMatch(/ok +kerberos/)
+    await untilOffered(2)
   })
 
   test('is not offered tickets by a machine that has stopped isolating', async () => {
