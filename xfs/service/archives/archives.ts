@@ -29,6 +29,7 @@ export class Archives {
     this.#dependencies = dependencies
     this.#archives = archives
     this.#states = new Map(Array.from(archives.keys(), (name) => [name, new ArchiveState()]))
+    for (const archive of archives.values()) this.#forgetFailures(archive)
   }
 
   /** Queues the archiving of a path, unless the same is under way. */
@@ -49,7 +50,7 @@ export class Archives {
     await session.query('entry', { type: 'look', place: { path }, isLink: false })
     // The grid's policy would otherwise refuse the first bundle only once it is stored.
     await session.execute('archived', { type: 'archive', place: { path }, archive: archive.name, frees, files: [] })
-    this.#stateOf(archive).rejection = undefined
+    this.#forgetFailures(archive)
     const task = { task: 'archive', member: member.id, from: { volume, path }, to: locationOf(archive), frees } as const
     const same = transfers
       .records()
@@ -75,11 +76,12 @@ export class Archives {
     await volumes
       .of(volume)
       .query('archive-block', { type: 'archive-block', map, key: Buffer.from(key, 'base64'), block: 0 })
-    if (!isRepeated) this.#stateOf(archive).rejection = undefined
+    if (!isRepeated) this.#forgetFailures(archive)
+    const countedFromMs = Math.max(host.runtime.wallMs - FAILURE_MS, this.#stateOf(archive).retriedMs)
     const left = new Map(files.map((file) => [file.key, file]))
     const covering: TransferReport[] = []
     for (const record of transfers.records().toReversed()) {
-      const hasJustFailed = record.state === 'failed' && host.runtime.wallMs - record.endedMs! < FAILURE_MS
+      const hasJustFailed = record.state === 'failed' && record.endedMs! >= countedFromMs
       if (!isActive(record) && !(isRepeated && hasJustFailed)) continue
       const leftCount = left.size
       for (const file of record.wanted ?? []) left.delete(file.key)
@@ -101,12 +103,23 @@ export class Archives {
   tryAll(): Promise<PluginCheck[]> {
     const { log } = this.#dependencies.host
     const tryOne = async (archive: Archive): Promise<PluginCheck> => {
+      const shared = this.#stateOf(archive)
       const state = new ArchiveState()
+      state.isKeeping = shared.isKeeping
       const check = await (await import('./trial.ts')).tryArchive({ archive, state, log })
-      this.#stateOf(archive).rejection = state.rejection
+      shared.isKeeping ||= state.isKeeping
+      if (state.rejection) shared.rejection = state.rejection
+      else this.#forgetFailures(archive)
       return check
     }
     return Promise.all(Array.from(this.#archives.values(), tryOne))
+  }
+
+  /** Lets waiting jobs try the archive again. */
+  #forgetFailures(archive: Archive): void {
+    const state = this.#stateOf(archive)
+    state.rejection = undefined
+    state.retriedMs = this.#dependencies.host.runtime.wallMs
   }
 
   #stateOf({ name }: Archive): ArchiveState {

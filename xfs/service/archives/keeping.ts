@@ -27,7 +27,7 @@ export async function requireKeeping(commands: ArchiveCommands, archive: string,
   } catch (cause) {
     const { code, message } = asRoostError(cause)
     if (code !== 'TRANSFER_FAILED') throw cause
-    throw new RoostError('CONFIG_MALFORMED', `nothing was freed, because a test file was not kept (${message})`, {
+    throw new RoostError('CONFIG_MALFORMED', `a test file was not kept, so nothing is freed (${message})`, {
       cause,
       hint: `in plugins.xfs.archives.${archive}, \`put\` must store each {name} outside the spool, and \`get\` must leave it there`,
     })

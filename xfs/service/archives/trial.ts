@@ -4,15 +4,19 @@ import { join } from 'node:path'
 import type { PluginCheck } from '../../../overlay/contract/index.ts'
 import { asRoostError } from '../../../overlay/index.ts'
 import { ArchiveCommands, type CommandsOptions } from './archive-commands.ts'
+import { requireKeeping } from './keeping.ts'
 
 /** roost never deletes from an archive, so all trials share one file. */
 const NAME = 'roost-doctor.txt'
 const TEXT = '`roost doctor` stores this file to test the archive. You can delete it.\n'
 const TRIAL_MS = 20_000
 
-/** Tries an archive for `roost doctor`: reads a small file back, after storing it unless it is there. */
+/**
+ * Tries an archive for `roost doctor`: reads a small file back, after storing it unless it is there. It also checks that the
+ * archive keeps files, unless that is known.
+ */
 export async function tryArchive(options: Omit<CommandsOptions, 'isVerifying' | 'signal'>): Promise<PluginCheck> {
-  const { archive } = options
+  const { archive, state } = options
   const name = `archive ${archive.name}`
   const signal = AbortSignal.timeout(TRIAL_MS)
   const directory = join(archive.spool, `roost-spool-trial-${randomBytes(4).toString('hex')}`)
@@ -34,10 +38,12 @@ export async function tryArchive(options: Omit<CommandsOptions, 'isVerifying' | 
       await rm(outgoing, { force: true })
       await readBack()
     })
+    if (!state.isKeeping) await requireKeeping(commands, archive.name, directory)
+    state.isKeeping = true
     return { name, state: 'ok', detail: `read back ${NAME}` }
   } catch (thrown) {
     if (signal.aborted) {
-      const detail = `${NAME} did not come back within ${TRIAL_MS / 1_000} s`
+      const detail = `a test file did not come back within ${TRIAL_MS / 1_000} s`
       return { name, state: 'warning', detail, hint: 'tape and cold storage take longer; otherwise check its server' }
     }
     const { message, hint } = asRoostError(thrown)

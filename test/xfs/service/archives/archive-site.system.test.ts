@@ -33,8 +33,8 @@ const linesOf = (name: string): string[] =>
   existsSync(join(top, name)) ? readFileSync(join(top, name), 'utf8').trim().split('\n') : []
 const archiveOf = (cold: object): Archive =>
   readArchives({ config: { archives: { cold: { bundle: '1KiB', ...cold } } }, dataDir: top }).get('cold')!
-const doctor = (settings: object): Promise<PluginCheck> =>
-  tryArchive({ archive: archiveOf(settings), state: new ArchiveState(), log })
+const doctor = (settings: object, state = new ArchiveState()): Promise<PluginCheck> =>
+  tryArchive({ archive: archiveOf(settings), state, log })
 
 function open(settings: object, { isVerifying = false, state = new ArchiveState() } = {}): Promise<ArchiveSite> {
   const ending = new AbortController()
@@ -110,12 +110,15 @@ test.each([
   const [put, get] = scripts.map((script) => sh(script.replace('TOP', top)))
   const site = await open({ put, get }, { isVerifying: true })
   await expect(site.requireKeeping()).rejects.toThrow('a test file was not kept')
+  expect(await doctor({ put, get })).toMatchObject({ state: 'failed', detail: expect.stringContaining('not kept') })
 })
 
-test('the doctor stores one file however often it runs, and names a missing program', async () => {
+test('the doctor stores its files once however often it runs, and names a missing program', async () => {
   const settings = { put: sh(`echo $1 >>${top}/puts; cp $2 ${top}/$1`), get: sh(`cp ${top}/$1 $2`) }
-  for (const _run of [1, 2]) expect(await doctor(settings)).toMatchObject({ name: 'archive cold', state: 'ok' })
-  expect([linesOf('puts'), readdirSync(join(top, 'transfers'))]).toEqual([['roost-doctor.txt'], []])
+  const state = new ArchiveState()
+  for (const _run of [1, 2]) expect(await doctor(settings, state)).toMatchObject({ name: 'archive cold', state: 'ok' })
+  const trial = expect.stringMatching(/^\.roost-trial-/)
+  expect([linesOf('puts'), readdirSync(join(top, 'transfers'))]).toEqual([['roost-doctor.txt', trial, trial], []])
   expect(await doctor({ ...settings, get: ['tape-get', '{name}', '{file}'] })).toMatchObject({
     state: 'failed',
     detail: 'archive cold: the program tape-get is not installed',

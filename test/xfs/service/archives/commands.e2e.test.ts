@@ -155,3 +155,13 @@ test('the doctor tries each archive', async () => {
   const { status, stdout } = await nas.run('doctor')
   expect([status, stdout.match(/failed +archive \w+ .*drive 3 has jammed/g)?.length]).toEqual([1, 2])
 })
+
+test('a waiting job gets its input once the doctor has seen the corrected login work', async () => {
+  using fault = tape.inject('reject-get')
+  const stdin = JSON.stringify({ run: 'cat in', stage: { from: { in: 'lab:/runs/z.dat' } } })
+  const { id } = JSON.parse((await nas.runWith({ stdin }, '--json', 'submit', '-')).stdout)
+  await until('the job says why', async () => (await nas.ask(`/aem/jobs/${id}`)).reason.includes('rejected'))
+  fault[Symbol.dispose]()
+  expect((await nas.run('doctor')).stdout).toMatch(/ok +archive tape/)
+  expect(await nas.run('wait', id)).toMatchObject({ status: 0 })
+})

@@ -104,6 +104,15 @@ describe.skipIf(!hasCondaPackages('garage', 'rclone', 'cryptography') || !canMou
     expect(await sh('diff -r --no-dereference tree mnt/tree')).toBe('')
   })
 
+  test('takes a 403 for rejected credentials, and works again once the key is allowed', async () => {
+    const permissions = '--read --write --owner cold --key lab'
+    await sh(`garage bucket deny ${permissions}`)
+    const { stdout } = await machine.run('doctor')
+    await sh(`garage bucket allow ${permissions}`)
+    expect(stdout).toMatch(/failed +archive cold .*rejected the credentials.*403/)
+    expect((await machine.run('doctor')).stdout).toMatch(/ok +archive cold/)
+  })
+
   test('archives an encrypted volume as ciphertext, which the example decrypts', async () => {
     await machine.json('fs', 'mk', 'vault', '--encrypted')
     await machine.json('fs', 'put', 'tree/large', 'tree/nothing', 'vault:/')

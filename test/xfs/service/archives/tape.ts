@@ -5,6 +5,7 @@ import { until } from '../../../support/machine.ts'
 /** A site's own put and get commands, which keep bundles in a directory and can be made slow or faulty. */
 const SCRIPT = `
 cd "$(dirname "$0")"
+if [ -e "reject-$1" ]; then exit 77; fi
 case $1 in put) from=$2 to=shelf/$3 ;; get) from=shelf/$3 to=$2 ;; esac
 head -c 700 "$from" >"$to" || exit
 if [ -e "hold-$1" ]; then
@@ -16,7 +17,7 @@ cp "$from" "$to"
 if [ -e "corrupt-$1" ]; then sed -i s/precious/PRECIOUS/ "$to"; fi
 `
 
-type Fault = `${'hold' | 'fail' | 'corrupt'}-${'put' | 'get'}`
+type Fault = `${'hold' | 'fail' | 'corrupt' | 'reject'}-${'put' | 'get'}`
 
 export class Tape {
   readonly shelf: string
