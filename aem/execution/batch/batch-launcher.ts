@@ -1,6 +1,7 @@
 import { mkdirSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { setImmediate as turn } from 'node:timers/promises'
+import { resolvesWithin } from '../../../lib/common/index.ts'
 import type { PluginCheck, Gpus } from '../../../overlay/contract/index.ts'
 import { RoostError, type Attributes, type PeerId } from '../../../overlay/index.ts'
 import { diskError } from '../../data/disk/index.ts'
@@ -27,7 +28,7 @@ import { runOf } from '../command-line.ts'
 import { leftoversWarningIn } from '../leftovers.ts'
 import { UnitSetup, type SetupDependencies } from '../unit-setup.ts'
 import { requireNotCancelled, hasEnded, unitNotFound, requireRunning } from '../unit.ts'
-import type { BatchQueue } from './batch-queue.ts'
+import type { BatchQueue, Listing } from './batch-queue.ts'
 import type { BatchJob } from './batch-system.ts'
 import {
   hasScript,
@@ -40,6 +41,7 @@ import {
 } from './batch-unit.ts'
 import { ClusterView } from './cluster-view.ts'
 import { explainExit, fateOf } from './exit-reason.ts'
+import { ImpossibleArrays } from './impossible-arrays.ts'
 import { joinable } from './joining.ts'
 import { pause } from './pause.ts'
 import { batchScript } from './script.ts'
@@ -71,6 +73,8 @@ const BATCH_OPTIONS: BatchOptions = { pollMs: 10_000, graceMs: 5_000, stuckCount
 
 /** How long start-up waits for the batch system before the node advertises no capacity. */
 const FIRST_ANSWER_MS_MAX = 5_000
+/** How long a stop waits for the batch system. The whole plugin has 10 s. */
+const CLOSE_MS_MAX = 5_000
 const NO_ATTACHING = 'cannot attach a process: this node runs units through a batch system'
 /** How often to check unit directories for starts and exits. */
 const POLL_MS = 500
@@ -93,6 +97,7 @@ export class BatchLauncher implements BackEnd {
   readonly #setup: UnitSetup
   readonly #cluster: ClusterView
   readonly #submitter: Submitter
+  readonly #impossible: ImpossibleArrays
   readonly #remover = new Remover()
   readonly #unloaded = new UnloadedUnits()
   readonly #units = new Map<UnitId, BatchUnit>()
@@ -106,6 +111,7 @@ export class BatchLauncher implements BackEnd {
     this.#cluster = new ClusterView(dependencies.queue, dependencies.log, dependencies.gpus)
     const { signal: closing } = this.#closing
     this.#submitter = new Submitter(dependencies.queue, this.#cluster, { pollMs: options.pollMs, closing })
+    this.#impossible = new ImpossibleArrays(options.stuckCountMax * options.pollMs)
     mkdirSync(dependencies.root, { recursive: true, mode: 0o700 })
     void this.#repeat(POLL_MS, () => this.#pollDirectories())
     this.#firstRefresh = this.#cluster.refresh()
@@ -144,6 +150,8 @@ export class BatchLauncher implements BackEnd {
     const unit = newBatchUnit(order)
     this.#units.set(order.unitId, unit)
     try {
+      const reason = this.#impossible.reasonFor(order)
+      if (reason !== undefined) throw new RoostError('UNIT_FAILED', foreverText(reason))
       const cwd = await this.#setup.prepare(unit)
       this.#setup.writePeerFiles(unit)
       await writeScript(unit.directory!, this.#scriptFor(unit, cwd))
@@ -156,9 +164,14 @@ export class BatchLauncher implements BackEnd {
     return unit.begun.promise
   }
 
-  close(): void {
+  /** Also removes the batch jobs of cancelled units, which the next daemon would not know. */
+  async close(): Promise<void> {
+    if (this.#closing.signal.aborted) return
     this.#closing.abort()
     for (const unit of this.#units.values()) unit.preparation.abort()
+    const isFinished = await resolvesWithin(this.#runLogged(this.#submitter.finish()), CLOSE_MS_MAX)
+    if (!isFinished)
+      this.#dependencies.log.warn({}, 'the batch system is slow, so cancelled jobs may stay in its queue')
   }
 
   async signal(unitId: UnitId, signal: string): Promise<void> {
@@ -385,10 +398,19 @@ export class BatchLauncher implements BackEnd {
       const job = listing.jobs.get(unit.label)
       const isWaiting = job?.state === 'queued' && unit.state === 'preparing'
       unit.stuckCount = isWaiting && job.reason !== undefined ? unit.stuckCount + 1 : 0
-      if (unit.stuckCount >= this.#options.stuckCountMax)
-        this.#cancelQueued(unit, `the batch job would wait forever: ${job!.reason}`)
+      if (unit.stuckCount >= this.#options.stuckCountMax) this.#giveUp(unit, job!.reason!, listing)
       else if (isWaiting || job?.state === 'running') unit.missedCount = 0
       else if (++unit.missedCount >= MISSED_MAX) void this.#runLogged(this.#handleMissing(unit, job))
+    }
+  }
+
+  /** Fails a unit whose batch job cannot start, and the like elements of its array unless the batch system says otherwise. */
+  #giveUp(stuck: BatchUnit, reason: string, { jobs }: Listing): void {
+    if (!this.#cancelQueued(stuck, foreverText(reason)) || !this.#impossible.note(stuck.order, reason)) return
+    for (const unit of this.#units.values()) {
+      if (unit.state !== 'preparing' || !unit.directory || this.#impossible.reasonFor(unit.order) !== reason) continue
+      const job = jobs.get(unit.label)
+      if (hasScript(unit.directory) && (!job || job.reason === reason)) this.#cancelQueued(unit, foreverText(reason))
     }
   }
 
@@ -491,6 +513,10 @@ export class BatchLauncher implements BackEnd {
       this.#dependencies.log.error({ cause }, 'failed to update units in the batch system')
     }
   }
+}
+
+function foreverText(reason: string): string {
+  return `the batch job would wait forever: ${reason}`
 }
 
 /** Checks whether the unit's first process has started. */

@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { asRoostError, BoundedSet } from '../../../overlay/index.ts'
+import { asRoostError, BoundedMap } from '../../../overlay/index.ts'
 import { submittedIdOf } from '../../protocol/index.ts'
+import { hasEnded } from '../unit.ts'
 import { labelOf, type BatchQueue, type Listing } from './batch-queue.ts'
 import type { BatchJob, BatchRequest } from './batch-system.ts'
 import { nameOf, relabel, requestOf, type BatchUnit } from './batch-unit.ts'
@@ -43,8 +44,9 @@ export class Submitter {
   /** By job, in the order of their turns. */
   readonly #lines = new Map<string, Line>()
   #listing: Listing | undefined
-  /** The labels of jobs to cancel. */
-  readonly #unwanted = new BoundedSet<string>(UNWANTED_COUNT_MAX)
+  /** By label: since when a job is to be cancelled. Only a later listing can tell that it is gone. */
+  readonly #unwanted = new BoundedMap<string, number>(UNWANTED_COUNT_MAX)
+  #serving: Promise<void> | undefined
 
   constructor(
     queue: BatchQueue,
@@ -88,7 +90,7 @@ export class Submitter {
     const line = this.#lines.get(key) ?? { waiting: new Set(), tasksCount: this.#tasksCountMax, refusalsCount: 0 }
     for (const submission of submissions) line.waiting.add(submission)
     this.#lines.set(key, line)
-    if (isIdle) void this.#serveLines()
+    if (isIdle) this.#serving = this.#serveLines()
   }
 
   /** Gives turns until no line is left. A map's iterator also visits the entries that are added meanwhile. */
@@ -109,7 +111,7 @@ export class Submitter {
     const batch = [...line.waiting].slice(0, line.tasksCount)
     if (batch.length === 0) return 'yield'
     try {
-      await this.#queue.submit(await this.#requestFor(batch.map(({ unit }) => unit)))
+      await this.#send(batch.map(({ unit }) => unit))
     } catch (thrown) {
       return this.#handleRefusal(line, batch, thrown)
     }
@@ -117,6 +119,15 @@ export class Submitter {
     line.tasksCount = Math.min(2 * line.tasksCount, this.#tasksCountMax)
     this.#cluster.noteRefusal(undefined)
     return 'continue'
+  }
+
+  async #send(units: readonly BatchUnit[]): Promise<void> {
+    try {
+      await this.#queue.submit(await this.#requestFor(units))
+    } finally {
+      // A unit that was withdrawn meanwhile may have got its batch job, and its label, only now.
+      for (const unit of units) if (hasEnded(unit)) this.withdraw(unit)
+    }
   }
 
   async #handleRefusal(line: Line, batch: readonly Submission[], thrown: unknown): Promise<Outcome> {
@@ -170,18 +181,29 @@ export class Submitter {
   }
 
   withdraw({ label }: BatchUnit): void {
-    this.#unwanted.add(label)
+    this.#unwanted.set(label, performance.now())
+  }
+
+  /** Cancels the withdrawn jobs without waiting for a poll. Call it once `closing` has aborted. */
+  async finish(): Promise<void> {
+    await this.#serving
+    if (this.#unwanted.size > 0) await this.#cancelListed(await this.#queue.list())
   }
 
   /** Cancels withdrawn jobs that are still listed. */
-  async clear({ jobs }: Listing): Promise<void> {
+  async clear(listing: Listing): Promise<void> {
+    // The next poll tries again.
+    await this.#cancelListed(listing).catch(() => undefined)
+  }
+
+  async #cancelListed({ jobs, requestedMs }: Listing): Promise<void> {
     const ids: string[] = []
-    for (const label of this.#unwanted) {
+    for (const [label, withdrawnMs] of this.#unwanted) {
       const job = jobs.get(label)
-      if (job === undefined || job.state === 'ended') this.#unwanted.delete(label)
-      else ids.push(job.id)
+      if (job !== undefined && job.state !== 'ended') ids.push(job.id)
+      else if (withdrawnMs < requestedMs) this.#unwanted.delete(label)
     }
-    if (ids.length > 0) await this.#queue.cancel(ids).catch(() => undefined)
+    if (ids.length > 0) await this.#queue.cancel(ids)
   }
 }
 

@@ -80,6 +80,40 @@ echo "1 PENDING $(cat submitted) N/A $reason"`
   expect(readFileSync(join(programs, 'listings'), 'utf8').length).toBeGreaterThanOrEqual(9)
 })
 
+test('fails the rest of an array once one of its elements cannot start, unless they ask for something else', async () => {
+  const sbatch = LIMITED_SLURM.sbatch.replace('Priority', 'PartitionTimeLimit')
+  const queue = join(providePrograms({ ...LIMITED_SLURM, sbatch }), 'queue')
+  const { launcher } = await startBatchLauncher('slurm', { pollMs: 500 })
+  const fails = (index: number): Promise<void> =>
+    expect(launcher.start(elementFor(index, 'true'))).rejects.toThrow('would wait forever: PartitionTimeLimit')
+  // The mock never makes room, so only the first two are submitted.
+  await Promise.all([1, 2, 3, 4].map(fails))
+  await fails(5)
+  const changed = { ...elementFor(6, 'true'), cores: 2 }
+  writeFileSync(queue, '')
+  launcher.start(changed).catch(() => undefined)
+  await until('it is submitted', () => readFileSync(queue, 'utf8').includes(changed.unitId))
+})
+
+test.each(['after', 'during'])(
+  'removes a batch job at the stop if it was cancelled %s its submission',
+  async (when) => {
+    const sbatch = `[ "$1" = --test-only ] && exit; touch asked; until [ -e go ]; do sleep 0.05; done; ${FULL_SLURM.sbatch}`
+    const programs = providePrograms({ ...FULL_SLURM, sbatch, scancel: 'echo "$*" >cancelled' })
+    const { launcher } = await startBatchLauncher('slurm', { pollMs: 600_000 })
+    const order = orderFor('true')
+    const ending = expect(launcher.start(order)).rejects.toThrow('stopped before it started')
+    if (when === 'after') writeFileSync(join(programs, 'go'), '')
+    await until('it is submitted', () => existsSync(join(programs, when === 'after' ? 'submitted' : 'asked')))
+    await launcher.signal(order.unitId, 'TERM')
+    await ending
+    const closing = launcher.close()
+    writeFileSync(join(programs, 'go'), '')
+    await closing
+    expect(readFileSync(join(programs, 'cancelled'), 'utf8')).toBe('1\n')
+  },
+)
+
 /**
  * A mock PBS that starts one job at once. Once the file `ended` exists, the job appears only in the history, as timed
  * out.

@@ -126,7 +126,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     const waits = orderFor('exit 6')
     first.launcher.start(waits).catch(() => undefined)
     await until('it waits', () => jobsOf(waits)[0] === 'waits')
-    first.launcher.close()
+    await first.launcher.close()
 
     const second = await startBatchLauncher(system, { root: first.root })
     const recovered = new Map((await second.launcher.recover()).map(({ order, state }) => [order.unitId, state]))
@@ -143,7 +143,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
     await starting
     expect(await second.exitOf(waits.unitId)).toEqual({ kind: 'exited', code: 6 })
     expect(jobsOf(waits)).toHaveLength(1)
-    second.launcher.close()
+    await second.launcher.close()
 
     const third = await startBatchLauncher(system, { root: first.root })
     expect((await third.launcher.recover()).map(({ exit }) => exit)).toContainEqual({ kind: 'exited', code: 6 })
@@ -161,7 +161,7 @@ export function testUnitsIn(cluster: TestCluster, words: Words): void {
       const [stopped, ...others] = elements
       for (const order of elements) first.launcher.start(order).catch(() => undefined)
       await until('all wait', () => cluster.jobsOf(`roost-${ARRAY}`).length === 4)
-      first.launcher.close()
+      await first.launcher.close()
 
       const second = await startBatchLauncher(system, { root: first.root })
       await second.launcher.recover()
