@@ -38,8 +38,11 @@ export function outcomeOf(view: JobView): Outcome {
   const units = ownUnits(view)
   const failed = failedHeldUnit(view) ?? units.find((unit) => exitCodeOf(unit) !== 0)
   const failedCode = failed ? exitCodeOf(failed) : 0
-  if (view.cancelling)
-    return { state: 'cancelled', exitCode: failedCode || EXIT_CODES.cancelled, reason: view.cancelling.reason }
+  if (view.cancelling) {
+    // A unit that is stopped before its start has no status of its own.
+    const ownCode = failed?.exit?.kind === 'unstartable' ? 0 : failedCode
+    return { state: 'cancelled', exitCode: ownCode || EXIT_CODES.cancelled, reason: view.cancelling.reason }
+  }
   if (!failed) return { state: 'done', exitCode: 0, reason: 'every unit exited with 0' }
   const lost = units.find(isLost)
   const culprit = lost ?? failed
