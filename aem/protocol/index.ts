@@ -392,6 +392,7 @@ export {
   describeStatus,
   explain,
   longestOf,
+  NOT_ACCEPTED,
   parseCapacityReport,
   REPORTED_ALLOCATIONS_MAX,
   VERDICT_KINDS,

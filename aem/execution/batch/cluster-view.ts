@@ -1,6 +1,6 @@
 import type { Log, PluginCheck, Gpus } from '../../../overlay/contract/index.ts'
 import { asRoostError, type Attributes, type RoostError, type GpuGroup } from '../../../overlay/index.ts'
-import type { Capacity, UnitWait } from '../../protocol/index.ts'
+import { NOT_ACCEPTED, type Capacity, type UnitWait } from '../../protocol/index.ts'
 import type { BatchQueue, Listing } from './batch-queue.ts'
 import type { Cluster } from './batch-system.ts'
 
@@ -65,7 +65,7 @@ export class ClusterView {
       reason,
       waitsFor = reason,
       startsAtMs,
-    } = job ?? { reason: this.#refusal && `not accepted yet (${this.#refusal})` }
+    } = job ?? { reason: this.#refusal && `${NOT_ACCEPTED} (${this.#refusal})` }
     return {
       system,
       ...(waitsFor !== undefined && { reason: waitsFor.slice(0, REASON_CHARS_MAX) }),

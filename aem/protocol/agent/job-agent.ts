@@ -464,6 +464,11 @@ export class JobAgent implements Service<JobRequest, JobReply> {
     return this.#findController(view.id)?.queue.estimate(view)
   }
 
+  /** Returns the elements of a controlled array that have had their turn and have not ended, oldest first. */
+  activeElements(jobId: JobId): JobView[] {
+    return Array.from(this.#findController(jobId)?.jobs.arrayRun(jobId)?.active ?? [], ({ view }) => view)
+  }
+
   /** Returns a controlled service with the health of its copies, and its signed submission. */
   service(jobId: JobId): { readonly view: JobView; readonly statement: Plain } | undefined {
     const job = this.#findController(jobId)?.jobs.record(jobId)

@@ -26,7 +26,7 @@ export { findMisfit } from './misfit.ts'
 export { closureOf, describePause } from './pause.ts'
 export { Refusals, type Refusal } from './refusals.ts'
 export { closingText, VERDICT_KINDS, type NodeFacts } from './verdict.ts'
-export { longestOf, waitText, type UnitWait } from './wait.ts'
+export { longestOf, NOT_ACCEPTED, waitText, type UnitWait } from './wait.ts'
 export {
   describeEstimate,
   estimateStart,

@@ -24,20 +24,24 @@ export interface BatchWait {
   readonly startsAtMs?: number
 }
 
-export function waitText(wait: UnitWait): string {
-  if ('activity' in wait) return `it is ${wait.activity}`
+/** Starts the reason of a unit that waits for room in a batch system's queue. */
+export const NOT_ACCEPTED = 'not accepted yet'
+
+export function waitText(wait: UnitWait, subject = 'it'): string {
+  if ('activity' in wait) return `${subject} is ${wait.activity}`
   if ('file' in wait && wait.file === '.')
-    return `it is copying the job's folder: ${bytesText(wait.bytes)} fetched so far`
+    return `${subject} is copying the job's folder: ${bytesText(wait.bytes)} fetched so far`
   if ('file' in wait)
-    return `it is fetching input file ${wait.fetchedCount + 1}, ${wait.file}: ${bytesText(wait.bytes)} so far`
+    return `${subject} is fetching input file ${wait.fetchedCount + 1}, ${wait.file}: ${bytesText(wait.bytes)} so far`
   const { system, reason, startsAtMs } = wait
   const why = reason === undefined ? '' : `: ${reason}`
   const until = startsAtMs === undefined ? '' : `, expected to start at ${utcText(startsAtMs)}`
-  return `it is queued in ${system}${why}${until}`
+  return `${subject} is queued in ${system}${why}${until}`
 }
 
 /** Returns the wait of the unit that will start last, which determines when the job is fully running. */
 export function longestOf(waits: readonly UnitWait[]): UnitWait | undefined {
   const startOf = (wait: UnitWait): number => ('system' in wait ? wait.startsAtMs : undefined) ?? Infinity
-  return waits.toSorted((one, other) => startOf(other) - startOf(one))[0]
+  const refused = waits.find((wait) => 'system' in wait && wait.reason?.startsWith(NOT_ACCEPTED))
+  return refused ?? waits.toSorted((one, other) => startOf(other) - startOf(one))[0]
 }

@@ -82,6 +82,7 @@ export interface WhyDependencies {
     | 'refusals'
     | 'places'
     | 'estimate'
+    | 'activeElements'
     | 'service'
     | 'quotaWait'
     | 'capacityReport'
@@ -169,18 +170,13 @@ export class JobExplainer {
       const wanted = `${shortfall.count} more ${shortfall.count === 1 ? 'unit' : 'units'} requested`
       return { job, ...whyOf({ ...explained, headline: `${status}; ${wanted}: ${explained.headline}` }) }
     }
-    if (status !== undefined) {
-      const wait = longestOf(await this.#waits(view, call))
-      return {
-        job,
-        ...settled(wait ? `${status}; ${waitText(wait)}` : status, view.description),
-        ...(wait && 'activity' in wait && wait),
-      }
-    }
-    return {
-      job,
-      ...whyOf(await this.#explain(view.description, call, { jobId: id, owner, shortfall: shortfallOf(view), policy })),
-    }
+    const wait = longestOf(await this.#waits(view, call))
+    const waiting = wait ? `; ${waitText(wait, view.array ? 'an element' : 'it')}` : ''
+    if (status !== undefined)
+      return { job, ...settled(status + waiting, view.description), ...(wait && 'activity' in wait && wait) }
+    const shortfall = shortfallOf(view)
+    const explained = await this.#explain(view.description, call, { jobId: id, owner, shortfall, policy })
+    return { job, ...whyOf({ ...explained, headline: explained.headline + waiting }) }
   }
 
   /** Explains a description that has not been submitted. Requests from peers are denied. */
@@ -342,8 +338,15 @@ export class JobExplainer {
   }
 
   /** Asks the nodes of units what they wait for, such as a batch queue or disk space. Omits nodes that do not respond. */
-  async #waits({ units }: JobView, call: ApiRequest): Promise<UnitWait[]> {
-    const { self, nodes, controllers, localUnits } = this.#dependencies
+  async #waits(view: JobView, call: ApiRequest): Promise<UnitWait[]> {
+    const { self, agent, nodes, controllers, localUnits } = this.#dependencies
+    // The newest elements are the last to start.
+    const units = view.array
+      ? agent
+          .activeElements(view.id)
+          .flatMap((element) => element.units)
+          .toReversed()
+      : view.units
     const starting = units.filter(({ state }) => state === 'starting')
     const running = units.filter(({ state, node }) => state === 'running' && nodes.get(node!)?.state === 'alive')
     const signal = AbortSignal.any([call.signal, AbortSignal.timeout(ASK_MS)])

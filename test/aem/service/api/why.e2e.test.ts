@@ -133,6 +133,25 @@ test('reports why a unit is waiting in a batch system', async () => {
     .toMatch(/^it has been running on .*: 1 starting, 1 running; it is queued in slurm: Priority$/)
 })
 
+test.each(['1-3', '1-30'])(
+  'names the full batch queue that holds up the array %s, which can be cancelled',
+  async (array) => {
+    const full = `[ ! -e submitted ] || { echo QOSMaxSubmitJobPerUserLimit >&2; exit 1; }; ${FULL_SLURM.sbatch}`
+    providePrograms({ ...FULL_SLURM, sbatch: full, scancel: '' })
+    grid.settings = { batch: { system: 'slurm' } }
+    const owner = terminalAt(await grid.add(3))
+    for (const node of nodes) await grid.remove(node)
+    await submit(owner.context, jobFile(`run: date\narray: ${array}`))
+    await expect
+      .poll(async () => (await asked(owner, '@last')).headline, { timeout: 20_000 })
+      .toMatch(/; an element is queued in slurm: not accepted yet \(sbatch: QOSMaxSubmitJobPerUserLimit\)$/)
+    await cancel(owner.context, ['@last'], {})
+    await expect
+      .poll(async () => (await asked(owner, '@last')).headline, { timeout: 20_000 })
+      .toMatch(/cancelled at .* exit status 130/)
+  },
+)
+
 describe('for a job file', () => {
   test('explains why it would not run, without submitting it', async () => {
     const terminal = terminalAt(nodes[0]!)
