@@ -1,13 +1,7 @@
 import { createHash, hash } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import {
-  VOLUME_GRANT_ACTION,
-  volumeGrantOf,
-  RoostError,
-  type KeyedVolumeGrant,
-  type Plain,
-} from '../../overlay/index.ts'
+import { RoostError, type Plain } from '../../overlay/index.ts'
 import type { CommandContext, SignedStatement } from '../../overlay/contract/index.ts'
 import { inLocalTime, noteOwnService } from '../../lib/terminal/index.ts'
 import {
@@ -16,7 +10,6 @@ import {
   SECRETS_INPUT,
   SUBMISSION_FORMAT,
   SUBMIT_ACTION,
-  volumesOf,
   mergeFields,
   isInPlace,
   isRegistryImage,
@@ -39,6 +32,7 @@ import { encodeStatement } from './statement.ts'
 import { sealBody, secretsInputs, splitGrants, type JobSecrets, type RegistryLogin } from '../secrets/index.ts'
 import { mapForSite } from './mappings.ts'
 import { withQueue } from './queues.ts'
+import { grantVolumes } from './volume-grants.ts'
 import { withAccessList } from './reservation-name.ts'
 
 type SubmitContext = Pick<CommandContext, 'fetch' | 'node' | 'submitNode' | 'resumesJobs' | 'sign' | 'keys'> &
@@ -57,7 +51,7 @@ export interface Submittable extends JobWithInputs {
   readonly fingerprint?: string | undefined
   /** Set if `key` has never been sent before, so that the job need not wait for a log without a quorum. */
   readonly isNewKey?: boolean | undefined
-  /** Volumes that the job may use. Default: those that its description names. */
+  /** Volumes that the job's nodes may use as a whole. Default: only the paths that its description names. */
   readonly volumes?: readonly string[] | undefined
   /** Forbids taking anything from this process's files or environment, for a job that a browser sent. */
   readonly isSelfContained?: true
@@ -171,7 +165,8 @@ export async function signJob(context: SubmitContext, submittable: Submittable):
   const description = readDescription(raw)
   const variables = secretValues(description, secrets)
   const staged = await readInputs(inputs)
-  const { loans, volumeKeys } = splitGrants(await grantVolumes(context, volumes ?? volumesOf(description)))
+  const { grantId, grants, grantEnds } = await grantVolumes(context, description, volumes)
+  const { loans, volumeKeys } = splitGrants(grants)
   const files = [...staged, ...secretsInputs({ variables, registry: registryLogin, volumeKeys })]
   const fingerprint =
     submittable.fingerprint ?? (contentDigest && fingerprintOf(raw as JobFields, files, contentDigest))
@@ -186,6 +181,7 @@ export async function signJob(context: SubmitContext, submittable: Submittable):
         controller,
         name: service.name,
         volumes: loans.map(({ volume }) => volume),
+        grantId,
       })) as unknown as Plain,
     }),
     ...(!submittable.hasFormerDefaults && { format: SUBMISSION_FORMAT }),
@@ -194,7 +190,7 @@ export async function signJob(context: SubmitContext, submittable: Submittable):
     ...(key !== undefined && { key }),
     ...(fingerprint !== undefined && { fingerprint }),
     ...(commit !== undefined && { commit }),
-    ...(loans.length > 0 && { loans }),
+    ...(loans.length > 0 && { loans, grantEnds }),
     ...(grant && { grant: grant as unknown as Plain }),
   }
   onSigned?.(raw, body.inputs)
@@ -232,21 +228,6 @@ function contentOf(statement: Uint8Array<ArrayBuffer>, files: readonly ReadInput
   form.set('statement', new Blob([statement]))
   for (const { sha256, bytes } of files) form.set(sha256, new Blob([bytes]))
   return { body: form }
-}
-
-/**
- * Signs the grants that let a job's nodes use volumes on its owner's behalf, and adds the keys of encrypted volumes.
- */
-function grantVolumes(
-  { sign, keys }: Pick<CommandContext, 'sign' | 'keys'>,
-  volumes: readonly string[],
-): Promise<KeyedVolumeGrant[]> {
-  return Promise.all(
-    volumes.map(async (volume) => {
-      const key = await keys.get(volume)
-      return { ...volumeGrantOf(await sign(VOLUME_GRANT_ACTION, { volume }), volume), ...(key && { key }) }
-    }),
-  )
 }
 
 /** Warns if the grid is too small, or too much of it is down, to replicate the job fully. */

@@ -8,6 +8,7 @@ import { diskError, isSafeName, resolveWithin } from '../data/disk/index.ts'
 import {
   isRegistryImage,
   environmentToolOf,
+  OUTPUT_STREAMS,
   type PeerList,
   type UnitOrder,
   type EarlierFiles,
@@ -50,6 +51,7 @@ import { startShellShim, watchWrapper, type StartedShim, type ShimOptions } from
 import type { CoresOf, HostOf } from './peers.ts'
 import { savableCommand } from './process-checkpointers.ts'
 import { helperPath } from './system/index.ts'
+import { redirectVariables, UnitLog } from './results/index.ts'
 import { supervise, type ModuleCatalog, type StepService } from './tasks/index.ts'
 import { requireNotCancelled, type Unit } from './unit.ts'
 import { UnitDirectory, RUNNER_NAME } from './unit-directory.ts'
@@ -395,6 +397,22 @@ export class UnitSetup {
       if (unit.secrets) unit.order = withVolumeKeys(unit.order, volumeKeysOf(unit.secrets))
     } catch (cause) {
       log.warn({ unit: unit.order.unitId, cause }, 'failed to restore the variables of a unit')
+    }
+  }
+
+  /** Copies the logs that an ended unit has written to its mounts. Never rejects, because they are in their volumes too. */
+  async keepMountedLogs(order: UnitOrder, directory: UnitDirectory): Promise<void> {
+    const { files, log } = this.#dependencies
+    for (const stream of redirectVariables(order) ? OUTPUT_STREAMS : []) {
+      let unitLog: UnitLog | undefined
+      try {
+        unitLog = new UnitLog(order, directory, stream, files)
+        await unitLog.keepVolumeFile()
+      } catch (cause) {
+        log.warn({ unit: order.unitId, cause }, 'failed to copy a log from a mounted volume')
+      } finally {
+        unitLog?.close()
+      }
     }
   }
 

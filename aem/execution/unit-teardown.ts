@@ -67,7 +67,10 @@ export class UnitTeardown {
     void this.#setup.endSocket(unit)
     void unlinkShortTmp(directory)
     void directory.trim()
-    if (unit.order.mounts) exit = await this.#setup.mounts.settle(directory, exit)
+    if (unit.order.mounts) {
+      exit = await this.#setup.mounts.settle(directory, exit)
+      await this.#setup.keepMountedLogs(unit.order, directory)
+    }
     if (losesFiles) await this.discardFiles(unit)
     else if (unit.order.folder) await this.#setup.folders.release(unit, { isReaped })
     unit.ended.resolve()

@@ -316,6 +316,7 @@ export {
   SHARED_NAME_CHARS_MAX,
   STAGE_COUNT_MAX,
   VOLUMES_ATTRIBUTE,
+  grantedPathsOf,
   volumesOf,
   isInPlace,
   isSystemDirectory,

@@ -51,13 +51,13 @@ export class CopyPermits implements GrantRenewer {
     return reply.type === 'permit' && provesClaim(reply.permit, claim, check, runtime)
   }
 
-  async renew({ member, volume }: GrantUse): Promise<Uint8Array | undefined> {
+  async renew({ member, volume, grantId }: GrantUse): Promise<Uint8Array | undefined> {
     const { agent, runtime } = this.#dependencies
     for (const untilMs = runtime.nowMs + RENEW_MS_MAX; ; await pause(RETRY_MS, undefined, { ref: false })) {
       let failure: unknown
       for (const order of agent.copies()) {
         const { unitId, controller: home, owner, loans = [] } = order
-        if (owner !== member || !loans.some((loan) => loan.volume === volume)) continue
+        if (owner !== member || !loans.some((loan) => loan.volume === volume && loan.scope?.id === grantId)) continue
         try {
           const reply = await this.#ask(agent.controllerFor(order), { type: 'sign-permit', unitId, home, volume })
           if (reply.type === 'permit') return encode({ unitId, permit: reply.permit })
@@ -70,10 +70,10 @@ export class CopyPermits implements GrantRenewer {
     }
   }
 
-  verify(renewal: Uint8Array, { member, volume, node }: GrantUse): boolean {
+  verify(renewal: Uint8Array, { member, volume, node, grantId }: GrantUse): boolean {
     const { check, runtime } = this.#dependencies
     const { unitId, permit } = renewalShape(decodeRenewal(renewal), 'renewal')
-    return provesClaim(permit, { owner: member, name: volumeClaimName(volume), node, unitId }, check, runtime)
+    return provesClaim(permit, { owner: member, name: volumeClaimName(volume), node, unitId, grantId }, check, runtime)
   }
 
   async #ask(node: PeerId, request: JobRequest): Promise<JobReply> {

@@ -1,10 +1,12 @@
 import type { PeerId } from '../env/index.ts'
-import type { GrantRenewer, KeyedVolumeGrant } from '../vo/index.ts'
+import type { GrantEnd, GrantRenewer, KeyedVolumeGrant } from '../vo/index.ts'
 
 /** The `files` service, which lets plugins access volumes on behalf of members. */
 export interface GridFiles {
   /** Opens a volume with a member's grant. The member's permissions apply, and errors use POSIX codes. */
   borrow(member: PeerId, grant: KeyedVolumeGrant): BorrowedVolume
+  /** Ends a job's grant on all nodes. It is idempotent, and resolves once the volume has stored it. */
+  endGrant?(member: PeerId, end: GrantEnd): Promise<void>
   /**
    * Connects to the server of an `sftp:`, `ftp:`, `https:` or `http:` URL. Uses only the credentials in `access`, and
    * never the daemon's SSH keys, agent or configuration.

@@ -8,6 +8,11 @@ export {
 } from './certificate.ts'
 export type { Role } from './certificate.ts'
 export {
+  GRANTED_PATHS,
+  grantedPathsShape,
+  grantEndShape,
+  grantIdShape,
+  temporaryPrefixOf,
   verifyVolumeGrant,
   VOLUME_GRANT_ACTION,
   VOLUME_GRANT_MS,
@@ -15,7 +20,15 @@ export {
   volumeGrantOf,
   volumeGrantShape,
 } from './volume-grant.ts'
-export type { GrantRenewer, GrantUse, KeyedVolumeGrant, VolumeGrant } from './volume-grant.ts'
+export type {
+  GrantedPath,
+  GrantEnd,
+  GrantRenewer,
+  GrantScope,
+  GrantUse,
+  KeyedVolumeGrant,
+  VolumeGrant,
+} from './volume-grant.ts'
 export {
   joinApplicationFields,
   POSSESSION_CONTEXT,

@@ -352,7 +352,10 @@ const jobReply: Examples<Exclude<JobReply, { type: 'ranges' | 'limit' | 'permit'
   renewed: { type: 'renewed', unwanted: [unitId] },
 }
 const jobEvent: Examples<
-  Exclude<JobEvent, { type: 'eligible' | 'updated' | 'activated' | 'compacted' | 'key-shared' | `range-${string}` }>
+  Exclude<
+    JobEvent,
+    { type: 'eligible' | 'updated' | 'activated' | 'compacted' | 'key-shared' | 'grants-ended' | `range-${string}` }
+  >
 > = {
   submitted: { ...base, type: 'submitted', jobId, owner: other, controller: peer, body: { run: 'true' }, statement },
   queued: { ...base, type: 'queued', reason: 'no nodes' },
@@ -590,6 +593,7 @@ const object = { volume: 'home-0123456789ab', hash: 'ab'.repeat(32) }
 const copy = { ...object, store: other, bytesCount: 7, signature }
 const located = { stores: [peer, other], extents: [{ hash: object.hash, bytes: 7, stores: [1, 0] }] }
 type LaterCommand =
+  | 'end-grant'
   | 'abandon'
   | 'abort-multipart'
   | 'add-conflict'
@@ -653,6 +657,7 @@ type LaterReply =
   | 'trash'
   | 'undeleted'
   | 'uses'
+const grantScope = { id: 'a'.repeat(24), paths: [{ path: '/runs/', use: 'output', isPrefix: true }] }
 /** Format 1. Later formats have their own examples. */
 const catalogCommands: Examples<Exclude<CatalogCommand, { type: LaterCommand }>> = {
   found: {
@@ -971,6 +976,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
     examples: {
       custody: { ...base, type: 'custody', worker: peer, node: other, units: { '1.0': [1, 4] }, untilMs: base.atMs },
       fetched: { ...base, type: 'fetched' },
+      'grants-ended': { ...base, type: 'grants-ended' },
       leased: { ...base, type: 'leased', units: [0], leaseMs: 30_000, isClosed: true },
       suspending: { ...base, type: 'suspending', isOn: true, by: peer, reason: 'by its owner' },
     },
@@ -985,6 +991,15 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
     name: 'catalog-2-command',
     parse: (value) => catalogCommand(value, 'command'),
     examples: { 'set-heir': { type: 'set-heir', ...said, member: peer, heir: other } },
+  },
+  {
+    name: 'catalog-8-grants',
+    parse: (value) => catalogCommand(value, 'command'),
+    examples: {
+      borrow: { type: 'borrow', ...said, loan: { ...catalogCommands.borrow.loan, scope: grantScope } },
+      remove: { ...catalogCommands.remove, grantId: grantScope.id },
+      'end-grant': { type: 'end-grant', ...said, end: { ...catalogCommands.borrow.loan, ends: grantScope.id } },
+    },
   },
   ...mountProtocols(peer),
   { name: 'catalog-1-query', parse: (value) => catalogQuery(value, 'query'), examples: catalogQueries },

@@ -42,6 +42,11 @@ export function gridFiles(dependencies: GrantedVolumeDependencies): GridFiles {
     renewGrantsWith(renewer) {
       volumes.renewer = renewer
     },
+    async endGrant(by, end) {
+      await volumes
+        .of(end.volume)
+        .execute('done', { type: 'end-grant', by, atMs: Math.floor(host.runtime.wallMs), end })
+    },
     borrow(id, { key, ...loan }) {
       const member = { id, loan, ...(key && { key }) }
       return new GrantedVolume(new VolumeSession(volumes.of(loan.volume), member, host), dependencies)

@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 import type { Publishing } from '../../overlay/contract/index.ts'
-import { asRoostError, RoostError } from '../../overlay/index.ts'
+import { asRoostError, RoostError, temporaryPrefixOf } from '../../overlay/index.ts'
 import { modelOf, posixError, type Entry, type FileWriter, type VolumeSession } from '../protocol/index.ts'
 
 /** The extended attribute that records the attempt number and publisher of a published directory. */
@@ -10,6 +10,8 @@ const PUBLISHED_ATTRIBUTE = 'roost.published'
  * retries.
  */
 const TRIES_COUNT_MAX = 5
+/** How many attempts back a publisher looks for leftovers. Each costs up to three queries. */
+const ATTEMPTS_COUNT_MAX = 100
 /** Marks a replaced directory until it is deleted. */
 const FORMER_SUFFIX = '.former'
 
@@ -25,12 +27,16 @@ export async function publish(volume: VolumeSession, writer: FileWriter, publish
   if (before && before.by === by && before.turn === turn) return
   requireReplaceable(before, publishing)
   await makeDirectories(volume, parent)
-  const prefix = `.${by}.`
-  const temporaryPath = posix.join(parent, `${prefix}${turn}`)
+  const prefix = `${volume.grantId === undefined ? '.' : temporaryPrefixOf(volume.grantId)}${by}.`
+  // A job may not list the parent, so it tries the name of each attempt, starting with its own.
+  const attempts = Array.from({ length: Math.min(Math.max(turn, 1), ATTEMPTS_COUNT_MAX) }, (_, age) =>
+    posix.join(parent, `${prefix}${turn - age}`),
+  )
+  const temporaryPath = attempts[0]!
   try {
     // Remove anything left over from a crash.
     await removeAll(volume, temporaryPath)
-    const replaced = before ? directory : await movedAway(volume, parent, prefix)
+    const replaced = before ? directory : await movedAway(volume, attempts)
     await makeDirectory(volume, temporaryPath, replaced === undefined ? undefined : await lookup(volume, replaced))
     await write(volume, writer, { ...publishing, directory: temporaryPath })
     await swapIn(volume, temporaryPath, publishing)
@@ -38,7 +44,7 @@ export async function publish(volume: VolumeSession, writer: FileWriter, publish
     await removeAll(volume, temporaryPath).catch(() => {})
     throw thrown
   }
-  await removeEarlier(volume, parent, { prefix, turn }).catch(() => {})
+  await removeEarlier(volume, attempts).catch(() => {})
 }
 
 interface Published {
@@ -66,10 +72,9 @@ function requireReplaceable(there: Published | undefined, { directory, by, turn 
 }
 
 /** Returns the published directory that an attempt moved away just before it crashed, if any. */
-async function movedAway(volume: VolumeSession, parent: string, prefix: string): Promise<string | undefined> {
-  const { entries } = await volume.query('entries', { type: 'list', place: { path: parent }, after: prefix })
-  const former = entries.findLast(({ name }) => name.startsWith(prefix) && name.endsWith(FORMER_SUFFIX))
-  return former && posix.join(parent, former.name)
+async function movedAway(volume: VolumeSession, attempts: readonly string[]): Promise<string | undefined> {
+  for (const path of attempts) if (await lookup(volume, path + FORMER_SUFFIX)) return path + FORMER_SUFFIX
+  return undefined
 }
 
 async function write(volume: VolumeSession, writer: FileWriter, publishing: Publishing): Promise<void> {
@@ -116,15 +121,8 @@ async function swapIn(volume: VolumeSession, temporaryPath: string, publishing: 
 }
 
 /** Removes the replaced directory and the leftovers of earlier, unfinished attempts. */
-async function removeEarlier(
-  volume: VolumeSession,
-  parent: string,
-  { prefix, turn }: { readonly prefix: string; readonly turn: number },
-): Promise<void> {
-  const { entries } = await volume.query('entries', { type: 'list', place: { path: parent }, after: prefix })
-  for (const { name } of entries)
-    if (name.startsWith(prefix) && Number.parseInt(name.slice(prefix.length), 10) <= turn)
-      await removeAll(volume, posix.join(parent, name))
+async function removeEarlier(volume: VolumeSession, attempts: readonly string[]): Promise<void> {
+  for (const path of attempts) for (const suffix of ['', FORMER_SUFFIX]) await removeAll(volume, path + suffix)
 }
 
 async function removeAll(volume: VolumeSession, path: string): Promise<void> {

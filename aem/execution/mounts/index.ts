@@ -1,2 +1,2 @@
-export { hostViewOf, readMountRecord, removeMountKeys, volumeFileOf } from './mount-record.ts'
+export { hostViewOf, logCopyOf, readMountRecord, removeMountKeys, volumeFileOf } from './mount-record.ts'
 export { UnitMounts } from './unit-mounts.ts'

@@ -1,8 +1,9 @@
+import { rmSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { decode, encode } from 'cborg'
 import { StateFile } from '../../../lib/common/disk/index.ts'
 import { RoostError, type KeyedVolumeGrant } from '../../../overlay/index.ts'
-import type { UnitOrder } from '../../protocol/index.ts'
+import { OUTPUT_STREAMS, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
 import { isBelow, type SharedMount } from '../isolation/index.ts'
 import type { UnitDirectory } from '../unit-directory.ts'
 import { findProgram, signalPrefix } from '../system/index.ts'
@@ -29,10 +30,16 @@ export function writeMountRecord(directory: UnitDirectory, record: MountRecord):
   recordFile(directory).writeSync(record)
 }
 
-/** Removes the grants of encrypted volumes from the record of a unit that has ended. */
+/** Removes the grants of encrypted volumes from the record of a unit that has ended, and its copies of logs. */
 export function removeMountKeys(directory: UnitDirectory): void {
   const record = readMountRecord(directory)
+  for (const stream of OUTPUT_STREAMS) rmSync(logCopyOf(directory, stream), { force: true })
   if (record) writeMountRecord(directory, { ...record, grants: record.grants.filter(({ key }) => key === undefined) })
+}
+
+/** Returns where an ended unit keeps a log that it wrote to one of its mounts. */
+export function logCopyOf({ path }: UnitDirectory, stream: OutputStream): string {
+  return join(path, `mounted-${stream}`)
 }
 
 function recordFile({ path }: UnitDirectory): StateFile<MountRecord> {

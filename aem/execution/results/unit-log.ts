@@ -1,4 +1,5 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs'
+import { rename, rm, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { diskError, leadsIntoVolume } from '../../data/disk/index.ts'
 import { REDIRECT_VARIABLE, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
@@ -9,7 +10,7 @@ import type { UnitDirectory } from '../unit-directory.ts'
 import { openWithin } from './open-within.ts'
 import type { BorrowedFile, GridFiles } from '../../../overlay/contract/index.ts'
 import { RoostError, type KeyedVolumeGrant } from '../../../overlay/index.ts'
-import { readMountRecord, volumeFileOf } from '../mounts/index.ts'
+import { logCopyOf, readMountRecord, volumeFileOf } from '../mounts/index.ts'
 import { currentPath } from './merged-elements.ts'
 import { withoutShortTmp } from '../short-tmp.ts'
 
@@ -21,6 +22,8 @@ import { withoutShortTmp } from '../short-tmp.ts'
 const TAG = 'roost-redirect'
 /** How far into a stream the marker is looked for. Only messages from preparing the unit precede it. */
 const SEARCH_BYTES_MAX = 4 * 1024 ** 2
+/** The largest log in a volume that is copied when its unit ends. The unit's exit waits for the copy. */
+const COPIED_BYTES_MAX = 64 * 1024 ** 2
 
 interface Marker {
   readonly start: number
@@ -55,6 +58,8 @@ export class UnitLog {
   #volumeFile: BorrowedFile | undefined
   /** Is kept for the whole read, because the record loses its keys once the unit has ended. */
   #grant: KeyedVolumeGrant | undefined
+  /** Set once the grant has ended, so that the volume may have more than `#volumeFile`. */
+  #isCutOff = false
 
   /** Without `files`, a file in one of the unit's mounts is named but not read. */
   constructor(order: UnitOrder, directory: UnitDirectory, stream: OutputStream, files?: GridFiles) {
@@ -109,6 +114,19 @@ export class UnitLog {
     }
   }
 
+  /** Copies the log from the volume that it went to, if any, because the job's grant ends with the job. */
+  async keepVolumeFile(): Promise<void> {
+    await this.#reopenInVolume()
+    const [file, copy] = [this.#volumeFile, logCopyOf(this.#directory, this.#stream)]
+    if (!file || file.sizeBytes > COPIED_BYTES_MAX) return
+    try {
+      await writeFile(`${copy}.part`, file.read(0, this.#closing.signal), { mode: 0o600, flush: true })
+      await rename(`${copy}.part`, copy)
+    } finally {
+      await rm(`${copy}.part`, { force: true })
+    }
+  }
+
   close(): void {
     this.#closing.abort()
     closeSync(this.#fd)
@@ -139,10 +157,12 @@ export class UnitLog {
   }
 
   #redirected({ file }: Marker, hasEnded: boolean): Segment[] {
-    if (this.#volumeFile) return [{ file: this.#volumeFile, length: this.#volumeFile.sizeBytes }]
     const mounted = volumeFileOf(this.#order, this.#directory, file)
-    if (mounted)
-      return hasEnded ? [Buffer.from(`roost: ${this.#stream} went to ${mounted.volume}:${mounted.path}\n`)] : []
+    if (mounted && this.#fileFd === undefined) {
+      const note = Buffer.from(`roost: ${this.#stream} went to ${mounted.volume}:${mounted.path}\n`)
+      if (!this.#volumeFile) return hasEnded ? [note] : []
+      return [{ file: this.#volumeFile, length: this.#volumeFile.sizeBytes }, ...(this.#isCutOff ? [note] : [])]
+    }
     try {
       this.#fileFd ??= this.#open(file)
       return [{ fd: this.#fileFd, start: 0, length: fstatSync(this.#fileFd).size }]
@@ -155,13 +175,17 @@ export class UnitLog {
   async #reopenInVolume(): Promise<void> {
     const marker = this.#findMarker(fstatSync(this.#fd).size)
     const mounted = marker && volumeFileOf(this.#order, this.#directory, marker.file)
+    const copy = logCopyOf(this.#directory, this.#stream)
+    if (mounted && this.#files && existsSync(copy)) this.#fileFd ??= openSync(copy, 'r')
+    if (this.#fileFd !== undefined) return
     this.#grant ??= mounted && readMountRecord(this.#directory)?.grants.find(({ volume }) => volume === mounted.volume)
     if (!mounted || !this.#grant) return
     this.#volumeFile = await this.#files
       ?.borrow(this.#order.owner, this.#grant)
       .open(mounted.path)
       .catch((thrown: NodeJS.ErrnoException) => {
-        if (thrown.code !== 'ENOENT') throw thrown
+        if (thrown.code === 'DENIED') this.#isCutOff = true
+        else if (thrown.code !== 'ENOENT') throw thrown
         return this.#volumeFile
       })
   }

@@ -117,7 +117,7 @@ export function childGrantsOf(
   return (parent.loans ?? []).filter(({ volume }) => volumesOf(child).includes(volume))
 }
 
-/** A grant covers a whole volume, but the parent's program sees only what the parent mounts or opens. */
+/** A grant also covers what the parent stages, but its program sees only what it mounts or opens. */
 function requireParentsVolumes(child: JobDescription, parent: OpenVolumes): void {
   const { from = [], upload = [], to = '', parameters = {} } = child.stage
   const staged = (urls: readonly string[], isReadOnly: boolean): VolumeUse[] =>

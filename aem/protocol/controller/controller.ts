@@ -26,7 +26,13 @@ export class JobController {
   constructor(context: JobContext, ports: ControllerDependencies, leadership: Leadership, options: JobOptions = {}) {
     const { graceMs = GRACE_MS, leaseMs = LEASE_MS, looksAhead = true } = options
     const placer = new Placer(context, ports, leadership, { leaseMs, looksAhead })
-    const table = (this.jobs = new JobTable(context, ports, leadership, (job) => this.lifecycle.drive(job), leaseMs))
+    const table = (this.jobs = new JobTable(
+      context,
+      ports,
+      leadership,
+      { drive: (job) => this.lifecycle.drive(job), onEnded: (view) => this.lifecycle.grants.review(view) },
+      leaseMs,
+    ))
     const queue = (this.queue = new WaitQueue(context, leadership, table, placer))
     const reports = (this.reports = new UnitReports({ context, ports, table, placer, queue }))
     this.lifecycle = new JobLifecycle({ context, ports, leadership, table, placer, queue, reports, graceMs })

@@ -27,12 +27,18 @@ import { submitterOf } from './descendants.ts'
 export const JOBS_COUNT_MAX = 10_000
 const REPLAYED_AT_ONCE_COUNT = 1_000
 
+interface JobDriver {
+  readonly drive: (job: ControlledJob) => Promise<void>
+  readonly onEnded: (view: JobView) => void
+}
+
 /** Holds the jobs of one controller in memory: loads them from the log, accepts new ones, and evicts finished ones. */
 export class JobTable {
   readonly #context: JobContext
   readonly #ports: ControllerDependencies
   readonly #leadership: Leadership
-  readonly #drive: (job: ControlledJob) => Promise<void>
+  readonly #drive: JobDriver['drive']
+  readonly #onEnded: JobDriver['onEnded']
   readonly #leaseMs: number
   readonly #jobs = new Map<JobId, ControlledJob>()
   /** Arrays that have not ended. */
@@ -57,9 +63,10 @@ export class JobTable {
     context: JobContext,
     ports: ControllerDependencies,
     leadership: Leadership,
-    drive: (job: ControlledJob) => Promise<void>,
+    { drive, onEnded }: JobDriver,
     leaseMs: number,
   ) {
+    this.#onEnded = onEnded
     this.#leaseMs = leaseMs
     this.#context = context
     this.#ports = ports
@@ -333,6 +340,7 @@ export class JobTable {
       this.#countSubmitter(view)
       this.#countReader(view)
       this.#ports.ends.ended(view.id)
+      this.#onEnded(view)
     }
     this.#ports.onJobEvent(event, view)
   }

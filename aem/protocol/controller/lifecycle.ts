@@ -25,6 +25,7 @@ import { UnitMonitor } from './unit-monitor.ts'
 import type { UnitReports } from './unit-reports.ts'
 import type { WaitQueue } from './wait-queue.ts'
 import { FileSaver } from './file-saver.ts'
+import { GrantEnder } from './grant-ender.ts'
 import { resumeOf } from '../jobspec/index.ts'
 import { inheritUpdate } from './job-updater.ts'
 import { mayReplaceOthers, replaceEarlierChildren } from './descendants.ts'
@@ -49,6 +50,7 @@ interface JobLifecycleDependencies {
  * after a restart or failover.
  */
 export class JobLifecycle {
+  readonly grants: GrantEnder
   readonly #context: JobContext
   readonly #nodes: ControllerDependencies['nodes']
   readonly #ends: ControllerDependencies['ends']
@@ -74,6 +76,7 @@ export class JobLifecycle {
     this.#queue = queue
     this.#reports = reports
     this.#inputs = ports.inputs
+    this.grants = new GrantEnder(context, ports, table)
     this.#dependencyWaiter = new DependencyWaiter(context, ports)
     const chooseKeepers = keeperChoiceOf(context, ports, leadership)
     this.#checkpointer = new Checkpointer(context, chooseKeepers)
@@ -92,10 +95,11 @@ export class JobLifecycle {
     })
   }
 
-  /** Resumes all unfinished jobs. */
+  /** Resumes all unfinished jobs, and the ending of the others' grants. */
   resumeAll(): void {
     for (const job of this.#table.all())
       if (!isFinal(job.view.state)) inBackground(this.#context, job.id, this.#resumeJob(job))
+      else if (!job.view.description.parent) this.grants.review(job.view)
   }
 
   /**

@@ -82,6 +82,7 @@ export {
   type VolumePath,
   volumePathOf,
   VOLUMES_COUNT_MAX,
+  grantedPathsOf,
   volumesOf,
   isInPlace,
   isSystemDirectory,

@@ -41,12 +41,13 @@ export function applyEvent(view: JobView | undefined, event: JobEvent): JobView 
   if (view === undefined) throw new TypeError('a job log must start with a submission')
   const results = recordsResults(view) ? recordAfter(view, event) : undefined
   const recorded = results === undefined || results === view.results ? view : { ...view, results }
+  if (event.type === 'grants-ended') return { ...recorded, haveGrantsEnded: true, logLength: event.number }
   if (isFinal(view.state) && isCustodyEvent(event)) return { ...recorded, logLength: event.number }
   const next = viewAfter(recorded, event)
   return view.description.service ? serviceAfter(next, event) : next
 }
 
-function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' }>): JobView {
+function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' | 'grants-ended' }>): JobView {
   const requests = event.wish && { requests: [...(view.requests ?? []), event.wish].slice(-REQUESTS_COUNT_MAX) }
   const next = { ...view, ...requests, lastNumber: event.number }
   switch (event.type) {

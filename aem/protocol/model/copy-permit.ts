@@ -4,7 +4,7 @@ import { delegationShape } from './delegation.ts'
 
 /**
  * The signed action that lets the controllers of a submit node choose who serves one of the signer's names. Its body is
- * `{ controller, name, volumes }`, and they may also renew the grants of those volumes. It is part of the signed job,
+ * `{ controller, name, volumes, grantId? }`, and they may also renew that grant of those volumes. It is part of the signed job,
  * which as a whole is private and may hold volume keys.
  */
 export const SERVE_ACTION = 'job.serve'
@@ -39,6 +39,8 @@ export interface CopyClaim {
   readonly name: string
   readonly node: PeerId
   readonly unitId: string
+  /** For a claim to a volume: the id of the grant to renew. The member has signed it, and the permit need not. */
+  readonly grantId?: string | undefined
 }
 
 /** Returns the `name` in a copy's claim to a volume. No application name has a colon. */

@@ -89,6 +89,8 @@ export function eventText(event: JobEvent, format: EventFormat): string {
     case 'custody':
     case 'fetched':
       return 'a change in who holds the results'
+    case 'grants-ended':
+      return 'its access to volumes has ended'
     case 'range-finished':
       return 'results of leased elements'
     case 'elements':

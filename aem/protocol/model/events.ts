@@ -279,7 +279,9 @@ export type JobEventPayload =
     }
   /** The owner has fetched the results of the ended job. */
   | { readonly type: 'fetched' }
-  /** The last event that clients see. Only `custody` and `fetched` can follow it. */
+  /** The volumes have acknowledged the end of the job's grants. */
+  | { readonly type: 'grants-ended' }
+  /** The last event that clients see. Only `custody`, `fetched` and `grants-ended` can follow it. */
   | { readonly type: 'ended'; readonly state: FinalState; readonly exitCode: number; readonly reason: string }
   /** A batch of events of an array's elements. */
   | { readonly type: 'elements'; readonly events: readonly ElementEvent[] }
@@ -328,7 +330,7 @@ export function isFinal(state: JobState): state is FinalState {
 }
 
 export function isCustodyEvent({ type }: { readonly type: string }): boolean {
-  return type === 'custody' || type === 'fetched'
+  return type === 'custody' || type === 'fetched' || type === 'grants-ended'
 }
 
 /** Returns a log without the events that follow its job's end. */
@@ -485,6 +487,7 @@ const jobEvent = shape.union({
     untilMs: shape.optional(wallMs),
   }),
   fetched: shape.record(base),
+  'grants-ended': shape.record(base),
   ended: shape.record({ ...base, state: shape.oneOf(...FINAL_STATES), exitCode: shape.integer(0, 255), reason }),
   elements: shape.record({ ...base, events: shape.list(elementEvent, ELEMENT_EVENTS_COUNT_MAX) }),
   'range-leased': shape.record({ ...base, ...rangeEventFields.leased }),

@@ -93,6 +93,7 @@ export { STATE_NAMES, type StateNames } from './state-names.ts'
 export {
   orderOf,
   ownsJobsOf,
+  grantEndsOf,
   serviceGrantOf,
   SUBMISSION_FORMAT,
   SUBMIT_ACTION,

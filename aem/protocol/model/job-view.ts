@@ -112,6 +112,8 @@ export interface JobView extends Resizing {
   readonly lastNumber: number
   /** The number of the last event, if any has followed the job's end. */
   readonly logLength?: number
+  /** Set once the volumes have acknowledged the end of the job's grants. */
+  readonly haveGrantsEnded?: true
 }
 
 export type JobUpdate = Extract<JobEventPayload, { type: 'updated' }>

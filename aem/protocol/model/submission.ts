@@ -1,8 +1,10 @@
 import {
   VOLUME_GRANT_ACTION,
+  grantEndShape,
   keyedVolumeGrantShape,
   RoostError,
   shape,
+  type GrantEnd,
   type KeyedVolumeGrant,
   type PeerId,
   type Plain,
@@ -39,7 +41,7 @@ import { inputFiles, type InputFile, type UnitOrder } from './unit-order.ts'
 import { SERVE_ACTION } from './copy-permit.ts'
 
 /**
- * The signed action that submits a job. Its body is `{ format, controller, description, inputs, key?, loans? }`, with
+ * The signed action that submits a job. Its body is `{ format, controller, description, inputs, key?, loans?, grantEnds? }`, with
  * the description as the user wrote it. roost's own clients seal the body before they sign it (`sealed.ts`).
  */
 export const SUBMIT_ACTION = 'job.submit'
@@ -111,7 +113,13 @@ export function serviceGrantOf(body: unknown): NonNullable<Plain> | undefined {
   return (body as { readonly serviceGrant?: Plain }).serviceGrant ?? undefined
 }
 
+/** Returns what ends the grants of a submission that has been read. It is part of the outline. */
+export function grantEndsOf(body: unknown): readonly GrantEnd[] {
+  return grantEnds((body as { readonly grantEnds?: unknown }).grantEnds, 'grantEnds') ?? []
+}
+
 const KEY_CHARS_MAX = 200
+const grantEnds = shape.optional(shape.list(grantEndShape, VOLUMES_COUNT_MAX))
 
 const submissionBody = shape.record({
   format: shape.optional(shape.integer()),
@@ -122,6 +130,7 @@ const submissionBody = shape.record({
   /** Stands in for the description and inputs when two submissions with one key are compared. */
   fingerprint: shape.optional(sha256),
   loans: shape.optional(shape.list(keyedVolumeGrantShape, VOLUMES_COUNT_MAX)),
+  grantEnds,
   hasGrants: shape.optional(shape.boolean),
   salt: shape.optional(shape.text(64)),
   sealed: shape.optional(sealedShape),

@@ -6,6 +6,7 @@ import type {
   Plain,
   Runtime,
   GpuDevice,
+  GrantEnd,
   Quotas,
   NamedQueue,
 } from '../../../overlay/index.ts'
@@ -159,6 +160,8 @@ export interface ControllerPorts extends CommonPorts {
   readonly remoteReservation: (jobId: JobId) => Promise<ReservationView>
   /** Explains why the grid could not run a job even if it were idle. Resolves to undefined if it could. */
   readonly misfitOf: ((description: JobDescription) => Promise<string | undefined>) | undefined
+  /** Ends a job's grant, once its volume acknowledges that. Absent if this node cannot reach volumes. */
+  readonly endGrant?: ((owner: PeerId, end: GrantEnd) => Promise<void>) | undefined
   /** Called for each event once it is durable, in order within a job, as a hint for watchers. Must not throw. */
   readonly onJobEvent: (event: JobEvent, view: JobView) => void
 }

@@ -26,7 +26,8 @@ export async function sealChild(
   { agent, sealCipher }: { readonly agent: Pick<JobAgent, 'keys'>; readonly sealCipher: SealCipher },
 ): Promise<FormData> {
   const request = statement as unknown as SignedStatement
-  const sent = openSent(request.statement.body, keys, sealCipher)
+  // A child shares its parent's grants, which end with the whole family.
+  const { grantEnds: _unsigned, ...sent } = openSent(request.statement.body, keys, sealCipher)
   const { loans, volumeKeys } = splitGrants(childGrantsOf(readDescription(sent['description']), parent))
   const listed = inputFiles(sent['inputs'], 'submission.inputs')
   const given = listed.find(({ name }) => name === SECRETS_INPUT)

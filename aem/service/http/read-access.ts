@@ -105,6 +105,7 @@ export function ownJob(view: JobView): Job {
     unsaved: _unsaved,
     results: _results,
     logLength: _logLength,
+    haveGrantsEnded: _haveGrantsEnded,
     modification: _signed,
     units: _units,
     update,

@@ -59,6 +59,7 @@ export function controllerPortsOf(parts: Parts): ControllerPorts {
   return {
     ...common,
     inputs: files && jobInputs(files, common),
+    endGrant: files?.endGrant?.bind(files),
     jobs: localJobs.isClosed ? undefined : localJobs,
     interimJobs: () => localJobs.resumeInterim(),
     archive,

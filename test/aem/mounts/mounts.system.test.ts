@@ -129,6 +129,23 @@ describe.skipIf(whyUnavailable(['fusermount3', 'bwrap']))('jobs that mount volum
     expect((await here.runWith({ cwd }, 'run', ...on('n2'), 'pwd')).stdout).toBe(`${cwd}\n`)
   })
 
+  test("another member's machine mounts only the named directories, and still shows a log from there", async () => {
+    await here.json('fs', 'mk', 'plain')
+    await here.json('fs', 'put', '-r', join(here.home, 'work/a b'), 'plain:/')
+    await here.json('fs', 'mkdir', 'plain:/own')
+    await here.json('fs', 'ln', '-s', 'own', 'plain:/latest')
+    await here.json('fs', 'snap', 'create', 'plain', 'kept')
+    const mounts = ['--mount=plain:/latest=/roost-test/rw', '--mount=plain:/.snap/kept/a b=/roost-test/ro:ro']
+    const wrap =
+      'cd /roost-test/rw; mkdir d; exec 3<>d/f; rm d/f; echo gone >&3; cp ../ro/in d/a; mv d/a b; ln b c; cat c'
+    const flags = [...on('n2'), ...mounts, '--output=/roost-test/rw/log']
+    const cwd = mkdtempSync(join(scratch, 'folder-'))
+    const outcome = await here.runWith({ cwd }, 'submit', '--wait', ...flags, '--wrap', `set -e; ${wrap}`)
+    expect(outcome.status, outcome.stderr).toBe(0)
+    expect((await here.run('fs', 'cat', 'plain:/own/c')).stdout).toBe('input\n')
+    expect((await here.run('logs', '@last')).stdout).toBe('input\n')
+  })
+
   test("Slurm's commands control an array that is large enough for ranges", async () => {
     const script = `set -e
       id=$(sbatch --parsable -w n1 -a 1-70 -o out%a --wrap 'case $SLURM_ARRAY_TASK_ID,$SLURM_RESTART_COUNT in

@@ -272,7 +272,7 @@ export class JobGrid {
       ...(grant && { grant }),
       inputs: [],
       key: how.key,
-      ...(loans && { loans }),
+      ...(loans && { loans, grantEnds: [{ ...GRANT, ends: 'a'.repeat(24) }] }),
     }
     const statement = this.statement(SUBMIT_ACTION, body, how.user)
     const jobId = jobIdOf(statement, this.#watcherEnv.crypto)

@@ -1,8 +1,10 @@
 import { join } from 'node:path'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
+import { encode } from 'cborg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { submitDescription } from '../../../aem/client/submission.ts'
+import { volumeGrantOf } from '../../../overlay/index.ts'
 import { makeVolume } from '../../../xfs/commands/volumes.ts'
 import { get, put } from '../../../xfs/commands/copy.ts'
 import { where } from '../../../xfs/commands/list.ts'
@@ -49,6 +51,43 @@ test('units read volume files on any node, and their output is published complet
   const again = await submit()
   expect(again.state).toBe('failed')
   expect(again.reason).toContain('home:/results/0: /results/0: file exists')
+})
+
+test("a job's grant opens only its input, and ends with the job", async () => {
+  await grid.command(1, (context) => makeVolume(context, 'own', {}))
+  for (const path of ['own:/in', 'own:/secret'])
+    await grid.command(1, (context) => put(context, [join(home, 'words.txt')], path, {}))
+  const raw = { run: 'cp in out', stage: { from: { in: 'own:/in' }, out: ['out'], to: 'own:/runs/{job}' } }
+  let header = ''
+  const submit = async (job: object): Promise<string> => {
+    let id = ''
+    await grid.command(1, async (context) => {
+      const sign: typeof context.sign = async (action, body) => {
+        const signed = await context.sign(action, body)
+        const grant = { ...volumeGrantOf(signed, 'own'), ...(body as object) }
+        if ('scope' in grant) header = Buffer.from(encode({ member: signed.signer, grant })).toString('base64')
+        return signed
+      }
+      ;({ id } = await submitDescription({ ...context, sign }, { raw: { ...raw, ...job }, inputs: [] }))
+    })
+    return id
+  }
+  /** Looks up a path on the second node, as a job's mount would. */
+  const look = async (path: string): Promise<string> => {
+    let outcome = 'ok'
+    await grid.command(2, async ({ fetch }) => {
+      const { id: volume } = (await (await fetch('http://roost/xfs/volumes/own')).json()) as { id: string }
+      const body = encode({ type: 'mount-view', volume, mount: 1, place: { path }, aspect: { type: 'stat' } })
+      const request = { method: 'POST', headers: { 'roost-grant': header }, body: new Uint8Array(body) }
+      await fetch('http://roost/xfs/volumes/own/mount/calls', request).catch(({ code }) => (outcome = code))
+    })
+    return outcome
+  }
+  const id = await submit({ run: 'sleep 600', limits: { time: '10s' } })
+  expect([await look('/in'), await look('/secret')]).toEqual(['ok', 'EACCES'])
+  await grid.ended(1, id)
+  await until('the grant has ended', async () => (await look('/in')) === 'DENIED')
+  expect(await grid.ended(1, await submit({}))).toMatchObject({ state: 'done' })
 })
 
 test('input is prefetched to the node where the job is queued if the volume allows a spare copy', async () => {

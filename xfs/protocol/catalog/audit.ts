@@ -29,6 +29,7 @@ const ACTIONS: Readonly<Partial<Record<CatalogCommand['type'], string | null>>> 
   'abort-multipart': null,
   vouch: null,
   borrow: null,
+  'end-grant': null,
   lock: null,
   unlock: null,
   'renew-locks': null,

@@ -1,5 +1,5 @@
 import { RoostError, VOLUME_GRANT_ACTION, type CommandHold } from '../../../overlay/index.ts'
-import type { ApplyContext, DefinedValue, PeerId, ReplicatedService } from '../../../overlay/index.ts'
+import type { ApplyContext, DefinedValue, GrantUse, PeerId, ReplicatedService } from '../../../overlay/index.ts'
 import { volumeNameOf } from '../objects.ts'
 import { applyAudited, auditedFormOf, recordRefusal } from './audit.ts'
 import { expiredReceipts, requireCurrentReceipts } from './fence.ts'
@@ -25,7 +25,6 @@ import type { Tree } from './tree.ts'
 import {
   CatalogState,
   abortMultipart,
-  acceptGrant,
   acquireLock,
   addConflict,
   admitResolution,
@@ -112,6 +111,7 @@ import {
   requireMountedVolume,
   requireUndelegated,
 } from './handlers/index.ts'
+import { acceptGrant, confine, confineChange, endGrant } from './grants/index.ts'
 import { growthOf, writeGrowthOf, type Growth } from './growth.ts'
 import { AUTHORIZATION_MS, requireSigned, type SignedAuthorization } from './node-authorizations.ts'
 import { staleIsReadOnly } from './posix.ts'
@@ -199,11 +199,15 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (!volume?.isQuorumAuto || expiredReceipts(volume, command, atMs).length > 0) return undefined
     return host.completeQuorum?.(command, id, () => {
       if (command.type === 'unarchive') requireArchiveNode(this.#state, command, peer)
-      else this.#state.requireAllowed('fs.write', command.by, peer)
+      else this.#state.authorizations.under(command, () => this.#state.requireAllowed('fs.write', command.by, peer))
     })
   }
 
   admit(command: CatalogCommand, peer?: PeerId): void {
+    this.#state.authorizations.under(command, () => this.#admit(command, peer))
+  }
+
+  #admit(command: CatalogCommand, peer?: PeerId): void {
     if (command.type === 'dissolve') return this.#admitDissolution(command.removedCount, peer)
     if (isForTrashed(command)) return admitForTrashed(this.#state, command, peer)
     if (command.type === 'vouch' && this.#hasOnlyTrashed) return this.#requireSession(command, command.word.login)
@@ -217,9 +221,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'resolve-conflict') admitResolution(this.#state, command)
     if (command.type === 'set-heir') return admitHeir(this.#state, command)
     if ('word' in command) this.#requireSession(command, command.word.login)
-    if ('loan' in command)
-      this.#requireSession(command, command.loan.login, { action: VOLUME_GRANT_ACTION, atMs: command.loan.atMs })
-    if (command.type === 'borrow' && command.renewal) this.#admitRenewal(command.renewal, command.by, peer)
+    if (command.type === 'borrow' || command.type === 'end-grant') {
+      const { login, atMs } = command.type === 'borrow' ? command.loan : command.end
+      this.#requireSession(command, login, { action: VOLUME_GRANT_ACTION, atMs })
+    }
+    if (command.type === 'borrow' && command.renewal)
+      this.#admitRenewal(command.renewal, { member: command.by, grantId: command.loan.scope?.id }, peer)
     const requests =
       command.type === 'found' ? [creationRequest(command)] : policyRequestsOf(command, this.#state.policyResource())
     for (const request of requests) this.#state.host.policy.authorize(request)
@@ -229,9 +236,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     return !this.volume && this.rows.trashed.size > 0
   }
 
-  #admitRenewal(renewal: Uint8Array, member: PeerId, node: PeerId | undefined): void {
+  #admitRenewal(renewal: Uint8Array, grant: Pick<GrantUse, 'member' | 'grantId'>, node: PeerId | undefined): void {
     const volume = volumeNameOf(this.#state.requireVolume().id)
-    if (node === undefined || !this.#state.host.verifyRenewal?.(renewal, { member, volume, node }))
+    if (node === undefined || !this.#state.host.verifyRenewal?.(renewal, { ...grant, volume, node }))
       throw new RoostError('DENIED', `the catalog of volume ${volume} cannot verify the renewal of an expired grant`, {
         hint: "enable the job plugin on the catalog's replicas, or submit the service again",
       })
@@ -257,19 +264,25 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   refused(command: CatalogCommand, peer: PeerId, error: unknown): void {
-    recordRefusal(this.#state, command, peer, error)
+    this.#state.authorizations.under(command, () => recordRefusal(this.#state, command, peer, error))
   }
 
   apply(command: CatalogCommand, context: ApplyContext): CatalogReply {
     const { lastId } = this.#state.changes
-    const reply = withAdvice(this.#state, command.by, () =>
-      applyAudited(this.#state, command, context, () => this.#apply(command, context)),
+    const reply = this.#state.authorizations.under(command, () =>
+      withAdvice(this.#state, command.by, () => this.#applyAudited(command, context)),
     )
     this.#authors.note(lastId, command, context.peer)
     return reply
   }
 
-  #apply(command: CatalogCommand, context: ApplyContext, isInBatch = false): CatalogReply {
+  #applyAudited(command: CatalogCommand, context: ApplyContext, isInBatch = false): CatalogReply {
+    return applyAudited(this.#state, command, context, () =>
+      confine(this.#state, command, context, () => this.#apply(command, context, isInBatch)),
+    )
+  }
+
+  #apply(command: CatalogCommand, context: ApplyContext, isInBatch: boolean): CatalogReply {
     const { atMs, peer } = context
     if (command.type === 'found') return createVolume(this.#state, command, { peer, atMs })
     if (command.type === 'dissolve') return dissolveCatalog(this.#state, command)
@@ -295,7 +308,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
     if (command.type === 'rebalanced') return clearMaintenanceFlag(this.#state, 'isUneven')
     if (command.type === 'restore-quorum') return restoreQuorum(this.#state)
     if (command.type === 'vouch') return authorizeNode(this.#state, command, { peer, atMs })
-    if (command.type === 'borrow') return acceptGrant(this.#state, command, { peer, atMs })
+    if (command.type === 'borrow') return acceptGrant(this.#state, command, peer)
+    if (command.type === 'end-grant') return endGrant(this.#state, command)
     if (command.type === 'begin-merge') return beginMerge(this.#state, command, { peer, atMs })
     this.#state.authorizations.require(peer, command.by, atMs)
     const by = this.#state.peers.numberOf(command.by)
@@ -309,7 +323,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         requireMountedVolume(this.#state, command.volume)
         return applyMountBatch(this.#state, command, context, (change, apply) => {
           const form = auditedFormOf(change, command, this.#state)
-          return form ? applyAudited(this.#state, form, context, apply) : apply()
+          const confined = (): number => confineChange(this.#state, change, { ...context, batch: command }, apply)
+          return form ? applyAudited(this.#state, form, context, confined) : confined()
         })
       case 'set-policy':
         return setPolicy(this.#state, command, by)
@@ -340,10 +355,8 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         this.snapshots.remove(command.name)
         return { type: 'done' }
       case 'batch':
-        for (const change of command.changes) {
-          const one = { ...change, by: command.by, atMs: command.atMs }
-          applyAudited(this.#state, one, context, () => this.#apply(one, context, true))
-        }
+        for (const change of command.changes)
+          this.#applyAudited({ ...change, by: command.by, atMs: command.atMs, grantId: command.grantId }, context, true)
         return { type: 'done' }
       case 'make-directory':
         return makeDirectory(this.#state, command, by)
@@ -401,7 +414,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return writeFile(this.#state, command, by, { index, atMs })
       case 'write-files':
         return writeFiles(this.#state, command, (one) =>
-          applyAudited(this.#state, one, context, () => this.#apply(one, context, true)),
+          this.#applyAudited({ ...one, grantId: command.grantId }, context, true),
         )
       case 'draft':
         return addToDraft(this.#state, command, by, { index, atMs })
@@ -421,7 +434,9 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
   }
 
   read(query: CatalogQuery, peer: PeerId): CatalogReply {
-    return withAdvice(this.#state, 'by' in query ? query.by : undefined, () => this.#read(query, peer))
+    const { authorizations, atMs } = this.#state
+    const read = (): CatalogReply => confine(this.#state, query, { peer, atMs }, () => this.#read(query, peer))
+    return authorizations.under(query, () => withAdvice(this.#state, 'by' in query ? query.by : undefined, read))
   }
 
   #read(query: CatalogQuery, peer: PeerId): CatalogReply {

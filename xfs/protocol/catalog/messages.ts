@@ -1,4 +1,11 @@
-import { shape, volumeGrantShape, VOTERS_MAX, type ShapeOf } from '../../../overlay/index.ts'
+import {
+  grantEndShape,
+  grantIdShape,
+  shape,
+  volumeGrantShape,
+  VOTERS_MAX,
+  type ShapeOf,
+} from '../../../overlay/index.ts'
 import { capabilityShape } from '../capability.ts'
 import { parseAcknowledgement } from '../objects.ts'
 import { ACCESS_COUNT_MAX, accessChange, copyKind, defaultAccess, directoryModel, memberRights } from './access.ts'
@@ -90,7 +97,18 @@ const treeCommands = <Fields extends Record<string, shape.Shape<any>>>(fields: F
 /** The maximum number of changes in a batch, which blocks other commands for 1 to 2 ms. */
 export const BATCH_COUNT_MAX = 100
 
-export const catalogCommand = shape.union({
+/** Lets a request name the job's grant under which it is made; see grants/. */
+function withGrantId<Request extends object>(
+  parse: shape.Shape<Request>,
+): shape.Shape<Request & { readonly grantId?: string | undefined }> {
+  return (value, path) => {
+    const request = parse(value, path)
+    const { grantId } = value as { readonly grantId?: unknown }
+    return grantId === undefined ? request : { ...request, grantId: grantIdShape(grantId, `${path}.grantId`) }
+  }
+}
+
+const commands = shape.union({
   found: shape.record({
     ...by,
     id: text,
@@ -144,6 +162,8 @@ export const catalogCommand = shape.union({
   vouch: shape.record({ ...by, word: signedAuthorizationShape, isDerived: shape.optional(shape.boolean) }),
   /** Authorises the sending node to act for `by`, based on a volume grant. An expired one needs a `renewal`. */
   borrow: shape.record({ ...by, loan: volumeGrantShape, renewal: shape.optional(shape.bytes(16_384)) }),
+  /** Ends a job's grant for good. Any node may send this. */
+  'end-grant': shape.record({ ...by, end: grantEndShape }),
   ...treeCommands(by),
   ...historyCommands,
   ...mergeCommands,
@@ -298,6 +318,7 @@ export const catalogCommand = shape.union({
   /** Releases the member's reservation. With `isAll`, the volume's owner releases all reservations. */
   unreserve: shape.record({ ...by, place, isAll: shape.boolean }),
 })
+export const catalogCommand = withGrantId(commands)
 export type CatalogCommand = ShapeOf<typeof catalogCommand>
 
 /** The maximum number of hashes in one reply. */
@@ -310,7 +331,7 @@ const prefixes = shape.list(number, PREFIXES_COUNT_MAX)
 /** The maximum number of locks in one reply. */
 export const LOCKS_COUNT_MAX = 256
 
-export const catalogQuery = shape.union({
+const queries = shape.union({
   volume: shape.record({}),
   ...bucketQueries,
   ...historyQueries,
@@ -369,6 +390,7 @@ export const catalogQuery = shape.union({
   /** Lists the locks on a file. */
   locks: shape.record({ by: shape.peerId, place }),
 })
+export const catalogQuery = withGrantId(queries)
 export type CatalogQuery = ShapeOf<typeof catalogQuery>
 
 /** A query that any replica answers. `word` authorises the sender for this query alone. */

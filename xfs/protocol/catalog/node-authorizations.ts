@@ -49,9 +49,21 @@ export const authorizationShape = shape.record({ untilMs: shape.real, saidMs: sh
  */
 export class NodeAuthorizations {
   readonly #rows: SortedTable<Authorization>
+  /** The job's grant that the current request names. Nothing else then authorises it. */
+  #grantId: string | undefined
 
   constructor(rows: SortedTable<Authorization>) {
     this.#rows = rows
+  }
+
+  /** Runs a request under the grant that it names, if any. */
+  under<Result>({ grantId }: { readonly grantId?: string | undefined }, run: () => Result): Result {
+    this.#grantId = grantId
+    try {
+      return run()
+    } finally {
+      this.#grantId = undefined
+    }
   }
 
   /** Throws `SIGNATURE_REQUIRED` unless the member has authorised the node. */
@@ -63,7 +75,7 @@ export class NodeAuthorizations {
   }
 
   has(node: PeerId, member: PeerId, atMs: number): boolean {
-    return atMs < (this.#rows.get(`${node}/${member}`)?.untilMs ?? 0)
+    return atMs < (this.#rows.get(authorizationKey(node, member, this.#grantId))?.untilMs ?? 0)
   }
 
   take(
@@ -79,6 +91,11 @@ export class NodeAuthorizations {
       throw new RoostError('STATEMENT_STALE', 'the catalog already has a newer authorisation from this member')
     this.#rows.set(key, { untilMs: atMs + AUTHORIZATION_MS, saidMs })
   }
+}
+
+/** Returns the key of a node's authorisation. Those from one job's grant differ only in their ends. */
+export function authorizationKey(node: string, member: PeerId, grantId: string | undefined): string {
+  return grantId === undefined ? `${node}/${member}` : `job/${member}/${grantId}/${node}`
 }
 
 interface Verifier {

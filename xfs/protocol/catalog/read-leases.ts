@@ -22,6 +22,7 @@ const INVISIBLE: ReadonlySet<CatalogCommand['type'] | MountChange['type']> = new
   'begin-merge',
   'borrow',
   'draft',
+  'end-grant',
   'end-merge',
   'drop-copy',
   'fence',

@@ -34,6 +34,7 @@ import {
   type Schedule,
   type Tuning,
 } from './policy.ts'
+import { GrantRows } from './grant-rows.ts'
 import { authorizationShape, type Authorization } from './node-authorizations.ts'
 
 /**
@@ -344,6 +345,7 @@ export class Rows {
   readonly archived = new SortedTable<ArchiveCopy>(archiveCopy)
   /** What merges have left for people to resolve, keyed by `idKey`. */
   readonly conflicts = new SortedTable<ConflictRow>(conflictRow)
+  readonly grants = new GrantRows()
   /** The removed volumes that can be restored, by id and oldest first; see handlers/trashed-volumes.ts. */
   readonly trashed = new Map<string, Rows>()
 
@@ -370,12 +372,14 @@ export class Rows {
       this.archived,
       this.conflicts,
       this.mounts.writers,
+      ...this.grants.tables,
     ]
   }
 
   /** The tables that belong to the volume. The others belong to its name. */
   get #ofVolume(): readonly SortedTable<any>[] {
-    return this.#all.filter((table) => table !== this.authorizations && table !== this.removed)
+    const ofName = [this.authorizations, this.removed, ...this.grants.tables]
+    return this.#all.filter((table) => !ofName.includes(table))
   }
 
   /** Deletes all rows that belong to the volume. */

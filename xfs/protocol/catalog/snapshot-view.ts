@@ -1,6 +1,11 @@
+import type { SortedTable } from '../../../overlay/index.ts'
+import { EntryNames, type EntryName } from './entry-names.ts'
 import type { Right } from './access.ts'
 import { placesOfInode, reaches } from './audience.ts'
 import { Tree } from './tree.ts'
+
+/** A snapshot never changes, so its views share one index. A job's mount needs it for each request. */
+const NAMES = new WeakMap<object, EntryNames>()
 
 /**
  * A snapshot's tree as members see it. It obeys today's permissions as well as its own: closing an entry, or the one
@@ -8,12 +13,20 @@ import { Tree } from './tree.ts'
  */
 export class SnapshotView extends Tree {
   readonly #live: Tree
+  readonly #entries: SortedTable<number>
   /** For the inodes that have been found by name, the live inode that has this name now. */
   readonly #namesakes = new Map<number, number>()
 
   constructor(rows: ConstructorParameters<typeof Tree>[0], above: string, live: Tree) {
     super(rows, above)
     this.#live = live
+    this.#entries = rows.entries
+  }
+
+  override namesOf(number: number): EntryName[] {
+    const names = NAMES.get(this.#entries) ?? new EntryNames(this.#entries)
+    NAMES.set(this.#entries, names)
+    return names.of(number)
   }
 
   override entry(directory: number, name: string): number | undefined {

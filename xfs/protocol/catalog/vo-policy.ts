@@ -127,6 +127,7 @@ const ACTIONS: Readonly<
   unlock: undefined,
   vouch: undefined,
   borrow: undefined,
+  'end-grant': undefined,
   'begin-merge': undefined,
   'end-merge': undefined,
   'add-conflict': 'fs.write',

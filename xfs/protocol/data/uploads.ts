@@ -17,7 +17,7 @@ const PROBE = { concurrency: 16, timeoutMs: 10_000 } as const
 interface Client {
   readonly name: string
   info(): Promise<{ id: string; quorumCount: number; isQuorumAuto?: boolean; keyId?: Uint8Array; fence?: number }>
-  capability(right: 'write', by: PeerId): Promise<Capability>
+  capability(right: 'write', by: PeerId, grantId?: string): Promise<Capability>
   query(type: 'done', query: { type: 'uploading'; prefixes: number[] }): Promise<unknown>
 }
 
@@ -99,7 +99,7 @@ export class Uploads {
     // The fence must be read before the stores are asked.
     const { id: volume, keyId, quorumCount, isQuorumAuto, fence = 0 } = await this.#volume.info()
     const options = {
-      capability: await this.#volume.capability('write', command.by),
+      capability: await this.#volume.capability('write', command.by, command.grantId),
       isThere: true,
       timeoutMs: PROBE.timeoutMs,
     }

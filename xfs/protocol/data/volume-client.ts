@@ -97,7 +97,7 @@ export class Volume {
   #client: CatalogAsker
   /** The group that `#client` is tied to, if the name is shared or derived. */
   #routedTo: string | undefined
-  /** Cached capabilities, keyed by right and member, so that one member's permissions never apply to another. */
+  /** Cached capabilities, keyed by right, member and grant, so that one member's permissions never apply to another. */
   readonly #capabilities = new BoundedMap<
     string,
     { readonly given: Promise<Capability>; readonly atMs: number; readonly wallMs: number }
@@ -139,8 +139,8 @@ export class Volume {
   }
 
   /** Returns a renewal of a member's expired grant, if this node is entitled to one. */
-  async renewalFor(member: PeerId): Promise<Uint8Array | undefined> {
-    return this.#renewer?.()?.renew({ member, volume: this.name, node: this.#host.self })
+  async renewalFor(member: PeerId, grantId: string | undefined): Promise<Uint8Array | undefined> {
+    return this.#renewer?.()?.renew({ member, volume: this.name, node: this.#host.self, grantId })
   }
 
   /** Returns the client that serves a member's request. */
@@ -200,7 +200,7 @@ export class Volume {
   }
 
   /** Runs a request. If it reaches a directory that is delegated to a mount, recalls the delegation and waits for it. */
-  async withRecall<Result>(by: PeerId, send: () => Promise<Result>): Promise<Result> {
+  async withRecall<Result>(by: PeerId, send: () => Promise<Result>, grantId?: string): Promise<Result> {
     const { runtime, sleep } = this.#host
     for (const untilMs = runtime.nowMs + DELEGATION_MS + ASK_MS; ;)
       try {
@@ -208,7 +208,12 @@ export class Volume {
       } catch (thrown) {
         if (asRoostError(thrown).code !== 'DIRECTORY_BUSY' || runtime.nowMs > untilMs) throw thrown
         // Each recall also advances the group's time, by which the delegation of a dead mount expires.
-        await this.execute('done', { type: 'recall', by, atMs: Math.floor(runtime.wallMs) })
+        await this.execute('done', {
+          type: 'recall',
+          by,
+          atMs: Math.floor(runtime.wallMs),
+          ...(grantId && { grantId }),
+        })
         await sleep(RECALL_MS)
       }
   }
@@ -331,23 +336,25 @@ export class Volume {
   }
 
   /** Returns a capability that lets this node access the volume's objects for a member. */
-  capability(right: Capability['right'], by: PeerId): Promise<Capability> {
+  capability(right: Capability['right'], by: PeerId, grantId?: string): Promise<Capability> {
     this.#forgetIfRebuilt()
     const { nowMs, wallMs } = this.#host.runtime
-    const key = `${right} ${by}`
+    const key = `${right} ${by} ${grantId}`
     const before = this.#capabilities.get(key)
     // Stores check expiry by the wall clock, which also advances while machines are suspended.
     const ageMs = before === undefined ? Infinity : Math.max(nowMs - before.atMs, wallMs - before.wallMs)
     if (before !== undefined && ageMs < CAPABILITY_MS / 2) return before.given
-    const given = this.query('permit', { type: 'permit', by, right }).then(({ capability }) => capability)
+    const given = this.query('permit', { type: 'permit', by, right, ...(grantId && { grantId }) }).then(
+      ({ capability }) => capability,
+    )
     this.#capabilities.set(key, { given, atMs: nowMs, wallMs })
     given.catch(() => this.#capabilities.delete(key))
     return given
   }
 
   /** Drops a cached capability that a store may reject, unless it has only just been issued. */
-  invalidateCapability(right: Capability['right'], by: PeerId): void {
-    const key = `${right} ${by}`
+  invalidateCapability(right: Capability['right'], by: PeerId, grantId?: string): void {
+    const key = `${right} ${by} ${grantId}`
     const { atMs = 0 } = this.#capabilities.get(key) ?? {}
     if (this.#host.runtime.nowMs - atMs > FRESH_MS) this.#capabilities.delete(key)
   }

@@ -68,6 +68,11 @@ export class VolumeSession {
     return this.#member.id
   }
 
+  /** The id of the job's grant that confines this session, if any. */
+  get grantId(): string | undefined {
+    return this.#member.loan?.scope?.id
+  }
+
   get isStale(): boolean {
     return this.#member.isStale === true
   }
@@ -100,7 +105,7 @@ export class VolumeSession {
     type: Type,
     query: OmitFromEach<CatalogQuery, 'by'>,
   ): Promise<ReplyOf<Type>> {
-    const request = { ...query, by: this.#member.id } as CatalogQuery
+    const request = { ...query, ...this.#sender } as CatalogQuery
     return this.#request(() => this.#catalog.query(type, request))
   }
 
@@ -109,7 +114,7 @@ export class VolumeSession {
     command: OmitFromEach<CatalogCommand, 'by' | 'atMs'>,
     signal?: AbortSignalLike,
   ): Promise<ReplyOf<Type>> {
-    const request = { ...command, by: this.#member.id, atMs: this.#atMs } as CatalogCommand
+    const request = { ...command, ...this.#sender, atMs: this.#atMs } as CatalogCommand
     if (receiptsIn(request).some((one) => 'extents' in one && one.extents.some(({ stores }) => stores.length === 1)))
       this.hasSingleCopy ||= this.#volume.keepsSeveralCopies
     return this.#request(() => this.#catalog.execute(type, request, signal))
@@ -134,7 +139,7 @@ export class VolumeSession {
 
   /** Returns a capability that lets this node access the volume's objects. */
   capability(right: Capability['right']): Promise<Capability> {
-    return this.#withAuthorization(() => this.#catalog.capability(right, this.#member.id))
+    return this.#withAuthorization(() => this.#catalog.capability(right, this.#member.id, this.grantId))
   }
 
   /**
@@ -154,7 +159,7 @@ export class VolumeSession {
         const isMoving = message.includes(UNKNOWN_SIGNER)
         if (code !== 'DENIED' || retriesCount >= (isMoving ? MOVE_RETRIES_COUNT : 1)) throw thrown
         if (isMoving && retriesCount > 0) await this.#volume.waitForNewSigners()
-        this.#volume.invalidateCapability(right, this.#member.id)
+        this.#volume.invalidateCapability(right, this.#member.id, this.grantId)
         const other = await this.capability(right)
         if (other === shown && !isMoving) throw thrown
         shown = other
@@ -164,7 +169,7 @@ export class VolumeSession {
   /** Runs a query or command. A job's failure is reported without a hint, so its refusal says what to do itself. */
   async #request<Result>(send: () => Promise<Result>): Promise<Result> {
     try {
-      return await this.#withAuthorization(() => this.#volume.withRecall(this.#member.id, send))
+      return await this.#withAuthorization(() => this.#volume.withRecall(this.#member.id, send, this.grantId))
     } catch (cause) {
       const { code, message, hint } = asRoostError(cause)
       throw code === 'EACCES' && this.#member.loan ? new RoostError(code, `${message}; ${hint}`, { cause }) : cause
@@ -194,7 +199,7 @@ export class VolumeSession {
         if (asRoostError(refused).code !== 'STATEMENT_STALE') throw refused
         // A concurrent request has already presented the authorisation.
         if (request.type === 'vouch') return
-        const renewal = await this.#volume.renewalFor(by)
+        const renewal = await this.#volume.renewalFor(by, this.grantId)
         if (!renewal) throw refused
         await this.#catalog.execute('done', { ...request, renewal, by, atMs: this.#atMs })
       })
@@ -205,6 +210,11 @@ export class VolumeSession {
   get #catalog(): CatalogClient {
     // A job's next attempt may start on another node, which would not see its offline writes.
     return this.#member.loan || this.#member.bypassesBranch ? this.#volume : this.#volume.catalogFor(this.#member)
+  }
+
+  get #sender(): Pick<CatalogCommand, 'by' | 'grantId'> {
+    const { grantId } = this
+    return { by: this.#member.id, ...(grantId && { grantId }) }
   }
 
   get #atMs(): number {

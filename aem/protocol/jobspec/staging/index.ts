@@ -48,3 +48,4 @@ export {
   VOLUMES_COUNT_MAX,
   volumesOf,
 } from './volume-files.ts'
+export { grantedPathsOf } from './granted-paths.ts'

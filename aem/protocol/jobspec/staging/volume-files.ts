@@ -101,7 +101,7 @@ export function volumesOf({
   return [...new Set([...named.map(({ volume }) => volume), ...volumes])]
 }
 
-/** Reads `volumes`. Staging a file also grants its volume to the nodes, but only this opens one to the job's code. */
+/** Reads `volumes`. Staging a file grants only its path, and only to the nodes. This opens a volume to the job's code. */
 export function readOpenVolumes(job: FieldReader): { readonly volumes?: readonly string[] } {
   const names = job.texts('volumes', { countMax: VOLUMES_COUNT_MAX, charsMax: 64 })
   for (const [index, name] of names.entries())

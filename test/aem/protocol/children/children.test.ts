@@ -26,6 +26,7 @@ const run = 'exit 0 after 3000'
 async function startParent(fields: object, { seed = 1, tamper = (body: any): Plain => body } = {}) {
   const runtimes = new Map<PeerId, Runtime>()
   const checks = new Map<PeerId, CheckStatement>()
+  const endedGrants: string[] = []
   const grid = new JobGrid({
     seed,
     machineCount: 4,
@@ -34,7 +35,7 @@ async function startParent(fields: object, { seed = 1, tamper = (body: any): Pla
     startQuotas: ({ self }, env) => void runtimes.set(self, env),
     wrapPorts({ self }, { check }) {
       checks.set(self, withCountersignatures(check, { runtime: runtimes.get(self)!, ownersOf: () => [] }))
-      return { check: checks.get(self)! }
+      return { check: checks.get(self)!, endGrant: async (_, { volume }) => void endedGrants.push(volume) }
     },
   })
   await grid.sim.run(5_000)
@@ -43,7 +44,9 @@ async function startParent(fields: object, { seed = 1, tamper = (body: any): Pla
   const agent = (): JobAgent => grid.services.get(leader())!
   const description = { run: 'exit 0 after 600000', ...fields }
   const grant = grid.statement(GRANT_ACTION, grantBodyOf(readDescription(description), origin))
-  const verified = agent().verify(grid.statement(SUBMIT_ACTION, { controller: origin, description, inputs: [], grant }))
+  const grantEnds = [{ ...LOAN, ends: 'a'.repeat(24) }]
+  const signed = grid.statement(SUBMIT_ACTION, { controller: origin, description, inputs: [], grant, grantEnds })
+  const verified = agent().verify(signed)
   const accepted = agent().submit(verified)
   await grid.sim.run(1_000)
   const { id } = await accepted
@@ -88,8 +91,34 @@ async function startParent(fields: object, { seed = 1, tamper = (body: any): Pla
     return settled
   }
   const stateOf = (job: JobId) => agent().view(job)?.state
-  return { grid, origin, id, agent, leader, unit, sign, bodyOf, submit, stateOf, crypto, check: checks.get(origin)! }
+  return {
+    grid,
+    origin,
+    id,
+    agent,
+    leader,
+    unit,
+    sign,
+    bodyOf,
+    submit,
+    stateOf,
+    crypto,
+    endedGrants,
+    check: checks.get(origin)!,
+  }
 }
+
+test("a parent's volume grants last until its children have ended too", async () => {
+  const { grid, id, bodyOf, submit, stateOf, endedGrants } = await startParent({
+    children: 1,
+    run: 'exit 0 after 9000',
+  })
+  const [child] = await submit(bodyOf({ run: 'exit 0 after 60000' }))
+  await grid.sim.run(30_000)
+  expect([stateOf(id), stateOf(child!), endedGrants]).toEqual(['done', 'running', []])
+  await grid.sim.run(60_000)
+  expect([stateOf(child!), endedGrants]).toEqual(['done', [LOAN.volume]])
+})
 
 test('a child gets no more than its parent, and a countersignature opens no other job', async () => {
   const { grid, origin, agent, sign, bodyOf, check, crypto } = await startParent({ children: { count: 5, cores: 2 } })

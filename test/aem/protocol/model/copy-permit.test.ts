@@ -26,6 +26,8 @@ test("only a controller of the owner's submit node can vouch for a copy", () => 
   expect(proves({ signed: { ...claim, name: volumeClaimName('state') } })).toBe(true)
   expect(proves({ signed: { ...claim, name: volumeClaimName('home') } })).toBe(false)
   expect(proves({}, { ...claim, name: volumeClaimName('state') })).toBe(false)
+  const forOtherJob = { ...claim, name: volumeClaimName('state'), grantId: 'a'.repeat(24) }
+  expect(proves({ signed: forOtherJob })).toBe(false)
   expect(proves({ signer: origin })).toBe(true)
   expect(proves({ signer: other })).toBe(false)
   expect(proves({ signer: other, isExtended: true })).toBe(true)

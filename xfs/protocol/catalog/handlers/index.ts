@@ -1,5 +1,4 @@
 export {
-  acceptGrant,
   authorizeNode,
   collectGarbage,
   createVolume,
@@ -25,7 +24,7 @@ export { beginMerge, locateInode, mergeEntries } from './merge-command.ts'
 export { addConflict, admitResolution, resolveConflict } from './conflict-commands.ts'
 export { listConflicts, openConflictsOf, type OpenConflict } from './conflict-queries.ts'
 export { describeInode, describeVolume, entryReplyWithDeadlines } from './replies.ts'
-export { CatalogState, type CatalogHost } from './state.ts'
+export { CatalogState, type CatalogHost, type CommandOf } from './state.ts'
 export { admitHeir, pendingHeirs, setHeir, type HeirChange } from './heir-commands.ts'
 export { admitDeleteKey, deleteKey, putKey } from './key-commands.ts'
 export { requireVersion } from './key-paths.ts'

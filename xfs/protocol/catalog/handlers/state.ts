@@ -114,7 +114,7 @@ export class CatalogState {
     this.groups = new MemberGroups(rows.groups)
     this.peers = new Peers(rows.peers)
     this.authorizations = new NodeAuthorizations(rows.authorizations)
-    this.grants = new VolumeGrants(rows.authorizations)
+    this.grants = new VolumeGrants(rows)
     this.rebuilds = new RebuildRecords(rows.authorizations)
   }
 

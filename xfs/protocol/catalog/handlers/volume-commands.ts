@@ -238,21 +238,6 @@ export function authorizeNode(
   return { type: 'done' }
 }
 
-export function acceptGrant(
-  state: CatalogState,
-  { by, loan, renewal }: CommandOf<'borrow'>,
-  { peer: to, atMs }: Pick<ApplyContext, 'peer' | 'atMs'>,
-): CatalogReply {
-  const { vo, runtime } = state.host
-  const { crypto } = runtime
-  state.grants.take(
-    loan,
-    { by, to, atMs, isRenewed: renewal !== undefined },
-    { name: volumeNameOf(state.requireVolume().id), vo, crypto },
-  )
-  return { type: 'done' }
-}
-
 function requireQuorum({ copiesCount, quorumCount }: Pick<Volume, 'copiesCount' | 'quorumCount'>): void {
   if (quorumCount > copiesCount)
     throw new RoostError('USAGE', `write quorum ${quorumCount} exceeds the number of copies (${copiesCount})`)

@@ -1,0 +1,2 @@
+export { confine, confineChange } from './confinement.ts'
+export { acceptGrant, endGrant } from './grant-commands.ts'
