@@ -346,11 +346,15 @@ test('a new volume is closed to another member until its owner runs the command 
   for (const line of ['snap ls closed', 'stat closed:/', 'cat closed:/*', 'undelete --list closed:/'])
     expect((await other.run('fs', ...line.split(' '))).stderr, line).toContain('EACCES')
 
-  const { stderr } = await other.run('fs', 'cat', 'closed:/d/key')
-  const [, owner, command = ''] = /ask (.+?) to run `roost fs (.+?)`/.exec(stderr) ?? []
-  // Both members have the same name.
-  expect(owner).toContain((await machine.json('fs', 'stat', 'closed:/')).owner.slice(0, 14))
-  await fs(...command.split(' '))
+  // The first command shares the directories, and the second the private file.
+  for (const verb of ['acl', 'chmod']) {
+    const { stderr } = await other.run('fs', 'cat', 'closed:/d/key')
+    const [, owner, command = ''] = /ask (.+?) to run `roost fs (.+?)`/.exec(stderr) ?? []
+    // Both members have the same name.
+    expect(owner).toContain((await machine.json('fs', 'stat', 'closed:/')).owner.slice(0, 14))
+    expect(command).toMatch(new RegExp(`^${verb} `))
+    await fs(...command.split(' '))
+  }
   expect(await other.run('fs', 'cat', 'closed:/d/key', 'closed:/sought')).toMatchObject({ status: 0 })
   expect(await machine.json('fs', 'stat', 'closed:/d/key')).toMatchObject({ mode: 0o640 })
 })

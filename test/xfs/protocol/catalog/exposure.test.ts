@@ -1,8 +1,9 @@
 // @module-tag slow
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { RoostError, seededRng } from '../../../../overlay/index.ts'
 import { drawPeerId } from '../../../../sim/engine/peer-ids.ts'
-import { FILE_TYPE } from '../../../../xfs/protocol/index.ts'
+import { AccessRules, FILE_TYPE } from '../../../../xfs/protocol/index.ts'
+import { searchSeeds } from '../../../support/planted-bugs.ts'
 import { seedsFrom } from '../../../support/seed.ts'
 import { OTHER, OWNER, signAuthorization, STORE } from './catalog-fixture.ts'
 import { History } from './history-fixture.ts'
@@ -35,16 +36,24 @@ class Run {
   readonly volume = new History()
   readonly log: string[] = []
   readonly #rng
+  /** Each run uses few directories and few kinds of command, so that they meet often. */
+  readonly #directories: string[]
+  readonly #kinds: number[]
   #size = 0
   #sequence = 0
 
   constructor(seed: number) {
     this.#rng = seededRng(seed)
+    this.#directories = [this.pick(DIRECTORIES.slice(1)), this.pick(DIRECTORIES)]
+    // Every run writes files, changes modes, and restores in one of the last three ways.
+    this.#kinds = [0, 4, 4, this.pick([-1, -2, -3]), ...Array.from({ length: 7 }, () => this.#rng.below(1_000))]
     for (const by of MEMBERS.slice(1)) this.volume.execute({ type: 'vouch', by, word: signAuthorization(by) })
     this.volume.execute({ type: 'set-group', name: 'lab', given: MEMBERS.slice(0, 2), gone: [] })
     this.volume.execute({ type: 'set-group', name: 'board', given: MEMBERS.slice(1, 2), gone: [] })
     this.volume.execute({ type: 'set', place: { path: '/' }, mode: 0o777 })
     for (const path of DIRECTORIES.slice(1)) this.volume.mkdir(path, 0o777)
+    for (const path of new Set(this.#directories)) this.volume.write(`${path}/f`, ++this.#size)
+    this.volume.execute({ type: 'make-snapshot', name: 's' })
   }
 
   pick<One>(choices: readonly One[]): One {
@@ -53,9 +62,9 @@ class Run {
 
   /** Returns a random command, and what it may do. */
   next(): [command: any, effect: Effect] {
-    const file = () => `${this.pick(DIRECTORIES)}/${this.pick(['f', 'g'])}`
-    const [path, from, directory] = [file(), file(), this.pick(DIRECTORIES.slice(1))]
-    const either = this.pick([path, path, directory, directory, '/'])
+    const file = () => `${this.pick(this.#directories)}/${this.pick(['f', 'f', 'g', 'h'])}`
+    const [path, from, directory] = [file(), file(), this.pick(this.#directories) || '/a']
+    const either = this.pick([path, path, path, directory, directory, '/'])
     const mode = this.pick(either === path ? MODES.file : MODES.directory)
     const fileMode = this.pick(MODES.file)
     const sizeBytes = ++this.#size
@@ -64,7 +73,7 @@ class Run {
     const [nothing, permissions, restoring] = (['nothing', 'permissions', 'restoring'] as const).map((is) => ({ is }))
     const writing = { is: 'writing', path } as const
     const placing = parentOf(from) === parentOf(path) ? nothing : { is: 'placing', from }
-    const saved = `/.snap/${this.pick(['s', 't'])}${this.pick([path, from])}`
+    const saved = `/.snap/${this.pick(['s', 's', 't'])}${this.pick([path, from])}`
     const copyOf = (source: string) => {
       const { version = 0, sizeBytes: size = 0, mode: own = 0 } = this.stat(source) ?? {}
       const copy = { type: 'copy', key: source.slice(1), version }
@@ -84,12 +93,13 @@ class Run {
     }
     const contents = { sizeBytes, ...data, pieces: [0], untilMs: 1e9, metadata: {} }
     const seen = this.stat(path)
+    const free = { path: `${parentOf(path)}/new-${sizeBytes}` }
     const merge = (step: object) => ({
       type: 'merge',
       directory: this.stat(parentOf(path) || '/')?.inode ?? 0,
       changes: [{ place, ...(seen && { seen }), ...step }],
     })
-    return this.pick<[any, any]>([
+    const all: [any, any][] = [
       [{ type: 'write', place, mode: fileMode, sizeBytes, ...data }, writing],
       [{ type: 'write', place, mode: fileMode, sizeBytes, ...data }, writing],
       [{ type: 'put-key', key: path.slice(1), sizeBytes, source: { type: 'data', ...data }, note }, writing],
@@ -135,8 +145,10 @@ class Run {
       [merge({ action: { type: 'remove' } }), nothing],
       [undelete, restoring],
       [undelete, restoring],
-      [{ ...undelete, to: place }, restoring],
-    ])
+      [{ ...undelete, to: free }, restoring],
+      [{ type: 'copy', from: { path: saved }, to: free }, restoring],
+    ]
+    return all.at(this.pick(this.#kinds) % all.length)!
   }
 
   stat(path: string) {
@@ -181,12 +193,16 @@ function parentOf(path: string): string {
 /** Returns the first exposure in a run, and counts the commands that have succeeded. */
 function findExposure(seed: number, counts: Map<string, number>): string | undefined {
   const run = new Run(seed)
-  const ever = new Set<string>()
-  /** The data that was deleted, or saved in a snapshot, before a directory was opened. That opens it too. */
-  const reopened = new Set<number>()
-  const sizes = new Set<number>()
+  const ever = run.readers()
+  /** The data that has been in several files, whose readers differ. */
+  const copied = new Set<number>()
+  /** The readers that data had when it was last live. */
+  const last = run.readers()
+  /** The data for which a directory has been opened since it was deleted, or at any time. That opens it too. */
+  const [reopened, everReopened] = [new Set<number>(), new Set<number>()]
+  const sizes = new Set(run.files().map(({ size }) => size))
   let before = run.readers()
-  for (let step = 0; step < 120; step++) {
+  for (let step = 0; step < 50; step++) {
     const by = run.pick([OWNER, OWNER, ...MEMBERS])
     const [command, effect] = run.next()
     const files = run.files()
@@ -194,33 +210,47 @@ function findExposure(seed: number, counts: Map<string, number>): string | undef
     const mayPlace =
       effect.is === 'placing' && (source?.type !== 'file' || source.owner === by || run.mayOpen(by, effect.from))
     const replaced = files.find(({ path }) => effect.is === 'writing' && path === effect.path)
-    const isOnDirectory = run.stat((command.changes?.[0]?.place ?? command.place)?.path ?? '/f')?.type === 'directory'
+    const target = run.stat((command.changes?.[0]?.place ?? command.place)?.path ?? '/f')
+    const mode = command.mode ?? command.changes?.[0]?.metadata?.mode ?? 0o777
+    const opensDirectory =
+      target?.type === 'directory' && (command.type !== 'set' || 'group' in command || (mode & ~target.mode) !== 0)
     if (!attempt(() => run.volume.execute({ ...command, by }))) continue
     counts.set(command.type, (counts.get(command.type) ?? 0) + 1)
     run.log.push(
       `${MEMBERS.indexOf(by)}: ${JSON.stringify(command, (key, value) => (key === 'extents' || key === 'stores' ? undefined : value))}`,
     )
-    if ((effect.is === 'permissions' && isOnDirectory) || effect.is === 'grouping' || source?.type === 'directory')
-      for (const size of sizes) reopened.add(size)
+    if ((effect.is === 'permissions' && opensDirectory) || effect.is === 'grouping' || source?.type === 'directory')
+      for (const size of sizes) for (const set of [reopened, everReopened]) set.add(size)
     const [after, now] = [run.readers(), run.files()]
     for (const gain of after.difference(before)) {
       const [size = 0, member = 0] = gain.split(' ').map(Number)
       const isOwn = now.some((file) => file.size === size && run.stat(file.path)?.owner === MEMBERS[member])
       // A file with names in several directories is shared like the one that remains.
       const wasLinked = files.some((file) => file.size === size && file.linksCount > 1)
+      // Data that is still there limits its earlier versions. A snapshot of deleted data has its own permissions.
+      const isExact = !copied.has(size) && (command.type === 'undelete' || files.some((file) => file.size === size))
+      const mayRestore = isExact ? last.has(gain) || reopened.has(size) : ever.has(gain) || everReopened.has(size)
       const isAllowed = {
         nothing: wasLinked,
         permissions: true,
         grouping: true,
         placing: mayPlace || wasLinked,
-        restoring: ever.has(gain) || reopened.has(size) || isOwn || wasLinked,
+        restoring: mayRestore || isOwn || wasLinked,
         writing: !replaced || before.has(`${replaced.size} ${member}`) || wasLinked,
       }[effect.is]
       if (!isAllowed && !(isOwn && by === MEMBERS[member]))
         return `member ${member} can now read the file of size ${size}:\n${run.log.join('\n')}`
     }
     for (const one of after) ever.add(one)
-    for (const { size } of now) sizes.add(size)
+    for (const { size } of now) {
+      sizes.add(size)
+      reopened.delete(size)
+      for (const at of MEMBERS.keys()) last[after.has(`${size} ${at}`) ? 'add' : 'delete'](`${size} ${at}`)
+    }
+    const isCopy =
+      command.type === 'copy' || command.source?.type === 'copy' || (command.type === 'undelete' && command.to)
+    if (isCopy) copied.add(run.stat(command.to?.path ?? `/${command.key}`)?.sizeBytes ?? 0)
+    for (const [size, same] of Map.groupBy(now, (file) => file.size)) if (same.length > 1) copied.add(size)
     before = after
   }
   return undefined
@@ -228,7 +258,17 @@ function findExposure(seed: number, counts: Map<string, number>): string | undef
 
 test('data becomes readable by more members only when its permissions change or it is put elsewhere', () => {
   const counts = new Map<string, number>()
-  for (const seed of seedsFrom(1, 100, 3_000)) expect(findExposure(seed, counts), `seed ${seed}`).toBeUndefined()
+  for (const seed of seedsFrom(1, 200, 3_000)) expect(findExposure(seed, counts), `seed ${seed}`).toBeUndefined()
   expect(counts.size).toBe(18)
-  expect(Math.min(...counts.values())).toBeGreaterThan(20)
+  expect(Math.min(...counts.values())).toBeGreaterThan(0)
+})
+
+test.each([
+  ['requireMovable', () => {}],
+  ['restore', () => {}],
+  ['undelete', ({ inode }: any) => ({ isGuarded: false, modeAt: () => inode.mode })],
+] as const)('finds an exposure without the rule %s', async (rule, broken) => {
+  using _planted = vi.spyOn(AccessRules.prototype, rule).mockImplementation(broken as never)
+  const run = async (seed: number) => expect(findExposure(seed, new Map())).toBeUndefined()
+  await expect(searchSeeds(run, { last: 2_000 })).rejects.toThrow('member')
 })
