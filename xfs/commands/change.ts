@@ -1,10 +1,9 @@
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { withoutSlash } from '../protocol/index.ts'
-import type { NameChange } from '../service/index.ts'
+import type { RemovalStep } from '../protocol/index.ts'
 import { expand } from './expand.ts'
 import { GridFiles } from './grid-files.ts'
-import { gridPath, isNameless, nameOf, textOf, within, type GridPath } from './grid-path.ts'
+import { gridPath, isNameless, nameOf, textOf, type GridPath } from './grid-path.ts'
 import { ProgressLine } from '../../lib/terminal/index.ts'
 
 /** Implements `roost fs mkdir`. With `--parents`, creates missing parents and accepts existing directories. */
@@ -38,16 +37,14 @@ export async function remove(
   const grid = new GridFiles(context)
   using line = new ProgressLine(context.output)
   let removedCount = 0
-  const removals = async function* (location: GridPath, isDirectory: boolean): AsyncGenerator<NameChange, void, void> {
-    if (isDirectory)
-      for await (const { name, type } of grid.list(location))
-        yield* removals(within(location, name), type === 'directory')
-    yield { type: 'remove', path: location.path, isDirectory, remover: grid.remover }
-    removedCount++
-    line.update(() => `${removedCount} removed so far`)
+  const removeSome = async ({ volume, path }: GridPath): Promise<RemovalStep> => {
+    const request = { path, remover: grid.remover }
+    if (recursive) return grid.send(volume, 'POST', `/volumes/${volume}/removals`, request)
+    await grid.change(volume, { type: 'remove', isDirectory: false, ...request })
+    return { removedCount: 1, isDone: true }
   }
   const locations = await expand(grid, paths, { keepsUnmatched: force === true })
-  // The catalog would reject such a path too, but only after its contents had been deleted.
+  // The daemon would reject such a path too, but only after the earlier ones had been deleted.
   const nameless = locations.find(isNameless)
   if (nameless) {
     const what = nameOf(nameless) === '' ? 'is the root of the volume' : 'ends in "." or ".."'
@@ -57,10 +54,12 @@ export async function remove(
   }
   for (const location of locations)
     try {
-      // With a trailing slash, a link would be resolved to the directory that it points to.
-      const name = { ...location, path: withoutSlash(location.path) }
-      const isDirectory = (await grid.lookup(name, { isLink: true })).type === 'directory'
-      await grid.changeAll(location.volume, removals(location, isDirectory && recursive === true))
+      for (let isDone = false; !isDone;) {
+        const step = await removeSome(location)
+        removedCount += step.removedCount
+        isDone = step.isDone
+        line.update(() => `${removedCount} removed so far`)
+      }
     } catch (thrown) {
       if (!force || asRoostError(thrown).code !== 'ENOENT') throw thrown
     }

@@ -10,20 +10,15 @@ import type {
   FileEntry,
   FileNames,
   FileChunks,
-  NameChange,
   VolumeList,
 } from '../service/index.ts'
-import { BATCH_COUNT_MAX, fileRouteOf, OBJECT_BYTES_MAX } from '../protocol/index.ts'
+import { fileRouteOf, OBJECT_BYTES_MAX } from '../protocol/index.ts'
 import { textOfKey } from '../encryption/index.ts'
 import type { GridPath, PhysicalName } from './grid-path.ts'
 import { RequestSlots } from './request-slots.ts'
 
 /** How long a signature is reused. This is well below the 5 minutes for which nodes accept it. */
 const SIGNED_MS = 180_000
-/**
- * A batch is sent once its JSON reaches this size. It then still fits in one commit if the last paths are very long.
- */
-const BATCH_BYTES = 32_768
 /** How many chunks can be in transit when a download breaks off. */
 const PROBED_COUNT = 8
 /** The limit on concurrent JSON requests, each of which takes a connection. */
@@ -150,21 +145,6 @@ export class GridFiles {
   async change(volume: string, change: FileChange): Promise<FileEntry | undefined> {
     const path = `/volumes/${volume}/changes`
     return (await this.send<{ entry?: FileEntry }>(volume, 'POST', path, change)).entry
-  }
-
-  /** Applies changes in order, batching many into each commit. Stops at the first failure. */
-  async changeAll(volume: string, changes: AsyncIterable<NameChange>): Promise<void> {
-    const batch: NameChange[] = []
-    const send = (): Promise<unknown> =>
-      this.send(volume, 'POST', `/volumes/${volume}/batches`, { changes: batch.splice(0) })
-    let bytes = 0
-    for await (const change of changes) {
-      bytes += Buffer.byteLength(JSON.stringify(change))
-      if (batch.push(change) < BATCH_COUNT_MAX && bytes < BATCH_BYTES) continue
-      await send()
-      bytes = 0
-    }
-    if (batch.length > 0) await send()
   }
 
   /** Reads a file, or the part selected by a `Range` header. */

@@ -22,7 +22,17 @@ const cursor = z.string().max(64)
 
 const trashSchema = z.object({
   entries: z.array(
-    z.object({ id: count, path, type, sizeBytes: count, reason: z.enum(['removed', 'overwritten']), atMs: count }),
+    z.object({
+      id: count,
+      path,
+      type,
+      sizeBytes: count,
+      reason: z.enum(['removed', 'overwritten']),
+      atMs: count,
+      remover: count
+        .optional()
+        .openapi({ description: 'The entries that one command removed share this, unless it is 0.' }),
+    }),
   ),
   next: z.string().optional().openapi({ description: 'Pass this as `from` to get the next page.' }),
 })
@@ -31,6 +41,7 @@ export type TrashPage = z.infer<typeof trashSchema>
 const undeleteSchema = z.object({
   path,
   id: count.optional().openapi({ description: 'Restore exactly this entry of the trash.' }),
+  remover: count.min(1).optional().openapi({ description: 'Restore exactly what was removed with this `remover`.' }),
   sinceMs: count.optional().openapi({ description: 'Restore all deletions since this time. Default: the latest.' }),
   includesOverwritten: z
     .boolean()
@@ -52,6 +63,7 @@ const undeletedSchema = z.object({
 const purgeSchema = z.object({
   path,
   id: count.optional().openapi({ description: 'Purge exactly this entry. Default: all versions of the path.' }),
+  remover: count.min(1).optional().openapi({ description: 'Purge only what was removed with this `remover`.' }),
   isRecursive: z.boolean().optional().openapi({ description: 'Also purge the entries below the path.' }),
 })
 const purgedSchema = undeletedSchema.pick({ failures: true }).extend({ purgedCount: count })

@@ -7,7 +7,6 @@ export type {
   FileNames,
   FileChunks,
   FoundFiles,
-  NameChange,
   StoreList,
   VolumeHealth,
   VolumeList,

@@ -288,6 +288,10 @@ export const healthSchema = z
 const change = <Type extends string, Fields extends z.core.$ZodLooseShape>(type: Type, fields: Fields) =>
   z.object({ type: z.literal(type), ...fields })
 
+export const removerSchema = z.int().min(1).exactOptional().openapi({
+  description: 'A random number that the removals of one command share, so that `undelete` can undo exactly those.',
+})
+
 const namings = [
   change('make-directory', {
     path,
@@ -310,9 +314,7 @@ const namings = [
   change('remove', {
     path,
     isDirectory: z.boolean(),
-    remover: z.int().min(1).exactOptional().openapi({
-      description: 'A random number that the removals of one command share, so that `undelete` can undo exactly those.',
-    }),
+    remover: removerSchema,
   }),
 ] as const
 

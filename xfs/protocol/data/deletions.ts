@@ -18,6 +18,12 @@ export function latestDeletion(candidates: readonly TrashEntry[], all: readonly 
   return withoutJournals(run.filter(({ id, path }) => ancestorsOf(path).every((one) => id >= (starts.get(one) ?? 0))))
 }
 
+/** Returns the newest entry of each path that one remover has removed. `entries` are sorted as the trash lists them. */
+export function removedBy(entries: readonly TrashEntry[], remover: number): TrashEntry[] {
+  const own = entries.filter((entry) => entry.remover === remover)
+  return own.filter(({ path }, at) => path !== own[at - 1]?.path)
+}
+
 /** Leaves out Git's locks, and SQLite's journals unless they were deleted together with their database. */
 export function withoutJournals(entries: readonly TrashEntry[]): TrashEntry[] {
   const byPath = new Map(entries.map((entry) => [entry.path, entry]))

@@ -36,6 +36,7 @@ export { advertiseLeaderless, describeDownNodes, lacksServer, nodeName, reachesN
 export { CatalogInspector } from './catalog-inspector.ts'
 export { UNREGISTERED_MS_MAX } from './file-writer.ts'
 export { listTrash, purgeTrash, type Purged, undelete, type Undeleted, type UndeleteRequest } from './undelete.ts'
+export { removeTree, type RemovalStep } from './tree-removal.ts'
 export { Dissolver, type DissolverOptions } from './dissolver.ts'
 export { Witnesses } from './witnesses.ts'
 export { asidePathOf, databaseOfJournal, journalSuffixesOf } from './sqlite-journals.ts'

@@ -8,7 +8,7 @@ import {
   type TrashEntry,
 } from '../catalog/index.ts'
 import { runConcurrently } from '../concurrency/index.ts'
-import { ancestorsOf, latestDeletion, PAUSE_MS, withoutJournals } from './deletions.ts'
+import { ancestorsOf, latestDeletion, PAUSE_MS, removedBy, withoutJournals } from './deletions.ts'
 import { findLaterBackup, renameBackup } from './editor-backups.ts'
 import { journalSuffixesOf } from './sqlite-journals.ts'
 import { findEntry, isOlder, journalOf, moveLaterJournals, type RestoredFile } from './undeleted-journals.ts'
@@ -21,6 +21,8 @@ export interface UndeleteRequest {
   readonly path: string
   /** Restores exactly this entry of the trash. */
   readonly id?: number | undefined
+  /** Restores exactly what was removed with this `remover`. */
+  readonly remover?: number | undefined
   /** Restores what was deleted since this Unix time, instead of only the latest deletion. */
   readonly sinceMs?: number | undefined
   /** In a directory, also restores the files that were overwritten. */
@@ -54,7 +56,7 @@ async function listAll(volume: Session, path: string): Promise<ReplyOf<'trash'>>
   return { ...page, entries }
 }
 
-export interface PurgeRequest extends Pick<UndeleteRequest, 'path' | 'id'> {
+export interface PurgeRequest extends Pick<UndeleteRequest, 'path' | 'id' | 'remover'> {
   /** Also purges the entries below the path. */
   readonly isRecursive?: boolean | undefined
 }
@@ -63,10 +65,14 @@ export interface Purged extends Pick<Undeleted, 'failures'> {
   purgedCount: number
 }
 
-/** Deletes one entry of the trash, or all versions of a path, for good. Throws `ENOENT` if there are none. */
-export async function purgeTrash(volume: Session, { path, id, isRecursive }: PurgeRequest): Promise<Purged> {
+/**
+ * Deletes one entry of the trash, those of one remover, or all versions of a path, for good. Throws `ENOENT` if there
+ * are none.
+ */
+export async function purgeTrash(volume: Session, { path, id, remover, isRecursive }: PurgeRequest): Promise<Purged> {
   const { entries, path: top } = await listAll(volume, path)
-  const chosen = entries.filter((entry) => id === undefined || entry.id === id)
+  const candidates = remover === undefined ? entries : removedBy(entries, remover)
+  const chosen = candidates.filter((entry) => id === undefined || entry.id === id)
   if (chosen.length === 0)
     throw new RoostError('ENOENT', `nothing to purge at ${volume.name}:${path}`, {
       hint: `\`roost fs undelete --list ${volume.name}:/\` shows the trash`,
@@ -140,10 +146,11 @@ export async function undelete(volume: Session, request: UndeleteRequest): Promi
 /** Restores a file from an editor's backup, if that is its previous version. `own` would be restored otherwise. */
 async function undeleteBackup(
   volume: Session,
-  { path, id, to, sinceMs = 0 }: UndeleteRequest,
+  { path, id, remover, to, sinceMs = 0 }: UndeleteRequest,
   own: TrashEntry | undefined,
 ): Promise<Undeleted | undefined> {
-  if (id !== undefined || (own?.currentType ?? (await findEntry(volume, path))?.type) !== 'file') return undefined
+  if (id !== undefined || remover !== undefined) return undefined
+  if ((own?.currentType ?? (await findEntry(volume, path))?.type) !== 'file') return undefined
   const backup = await findLaterBackup(volume, { path, own }, (one) => listTrash(volume, one, ''))
   if (!backup || backup.atMs < sinceMs) return undefined
   const result = await undelete(volume, { path: backup.path, id: backup.id, to })
@@ -224,8 +231,9 @@ async function restoreJournals(
 
 /** Chooses at most one entry for each path. */
 function choose(entries: readonly TrashEntry[], request: UndeleteRequest): { chosen: TrashEntry[]; isTree: boolean } {
-  const { id, sinceMs, includesOverwritten } = request
+  const { id, remover, sinceMs, includesOverwritten } = request
   if (id !== undefined) return { chosen: entries.filter((entry) => entry.id === id), isTree: false }
+  if (remover !== undefined) return { chosen: removedBy(entries, remover), isTree: true }
   const newest = entries.filter(({ path, atMs }, at) => path !== entries[at - 1]?.path && atMs >= (sinceMs ?? 0))
   const own = newest.find(({ path }) => path === request.path)
   if (own && own.type !== 'directory' && own.currentType !== 'directory') return { chosen: [own], isTree: false }

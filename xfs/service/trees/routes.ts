@@ -1,10 +1,10 @@
 import { z } from '@hono/zod-openapi'
 import { createRouter, jsonBody, route } from '../../../lib/http/routes/index.ts'
-import type { ParcelWriter } from '../../protocol/index.ts'
+import { removeTree, type ParcelWriter } from '../../protocol/index.ts'
 import type { Files } from '../files.ts'
 import type { Members } from '../members.ts'
 import { AS_MEMBER, AS_MEMBER_OR_JOB, json } from '../openapi.ts'
-import { listQuerySchema, lookQuerySchema, volumeParamsSchema, writableSchema } from '../schemas.ts'
+import { listQuerySchema, lookQuerySchema, removerSchema, volumeParamsSchema, writableSchema } from '../schemas.ts'
 import { readMetadata, writeMetadata } from './metadata.ts'
 import {
   type Readers,
@@ -56,6 +56,18 @@ export const routes = {
       'Each file with a `mode` has reached the write quorum. One without was not written, and must be sent by itself',
     ),
   }),
+  remove: route('POST /volumes/{volume}/removals', {
+    summary: 'Remove an entry and everything below it; a failure keeps the earlier removals',
+    ...AS_MEMBER_OR_JOB,
+    request: {
+      params: volumeParamsSchema,
+      body: jsonBody(lookQuerySchema.pick({ path: true }).extend({ remover: removerSchema })),
+    },
+    responses: json(
+      z.object({ removedCount: z.int().min(0), isDone: z.boolean() }),
+      'Up to 1,000 entries were removed. Repeat the request until `isDone` is true',
+    ),
+  }),
 }
 
 interface Dependencies {
@@ -64,7 +76,7 @@ interface Dependencies {
   readonly parcels: ParcelWriter
 }
 
-/** Creates the routes that copies of whole trees use, relative to `/xfs`. */
+/** Creates the routes that copy and remove whole trees, relative to `/xfs`. */
 export function treeRoutes({ files, members, parcels }: Dependencies) {
   return createRouter()
     .openapi(routes.subtree, async (context) => {
@@ -95,6 +107,11 @@ export function treeRoutes({ files, members, parcels }: Dependencies) {
         if (next === undefined) return context.json({ path, readers, former }, 200)
         from = next
       }
+    })
+    .openapi(routes.remove, async (context) => {
+      const { volume } = context.req.valid('param')
+      const session = files.session(volume, members.memberOf(volume, context))
+      return context.json(await removeTree(session, context.req.valid('json')), 200)
     })
     .openapi(routes.room, async (context) => {
       const { volume } = context.req.valid('param')
