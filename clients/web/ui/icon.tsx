@@ -49,6 +49,7 @@ const PATHS = {
   tag: 'M2 2h5.5L14 8.5 8.5 14 2 7.5zM5.2 5.2h.01',
   terminal: `${box(1.5, 2.5, 13, 11)}M4.5 6l2 2-2 2M8.5 10.5h3`,
   trash: 'M2.5 4h11M6 4V2h4v2M4 4l.5 10h7L12 4',
+  undo: 'M5.5 3l-3 3 3 3M2.5 6h7.3a3.7 3.7 0 0 1 0 7.4H6',
   upload: 'M8 10V2M5 5l3-3 3 3M2.5 11v2.5h11V11',
 } as const
 

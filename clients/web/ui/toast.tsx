@@ -1,25 +1,33 @@
 import type { JSX } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import { asApiError, Store, useStore } from '../lib/index.ts'
+import { asApiError, refreshAll, Store, useStore } from '../lib/index.ts'
 import { Icon } from './icon.tsx'
 import type { Tone } from './types.ts'
+
+interface ToastAction {
+  readonly label: string
+  readonly run: () => Promise<void>
+}
 
 interface Toast {
   readonly text: string
   readonly tone: Tone
+  readonly action: ToastAction | undefined
 }
 
 /** A new toast beyond this number replaces the oldest. */
 const TOASTS_MAX = 3
 const SHOWN_MS = 6_000
+/** Leaves time to notice a mistake, and to reach the button by keyboard. */
+const SHOWN_WITH_ACTION_MS = 30_000
 
 const toasts = new Store<readonly Toast[]>([])
 
 /** Reports the outcome of an action. A failure stays until it is dismissed. */
-export function toast(text: string, tone: Tone = 'success'): void {
-  const added = { text, tone }
+export function toast(text: string, tone: Tone = 'success', action?: ToastAction): void {
+  const added = { text, tone, action }
   toasts.set([...toasts.value.filter((shown) => shown.text !== text), added].slice(-TOASTS_MAX))
-  if (tone !== 'danger') setTimeout(() => dismiss(added), SHOWN_MS)
+  if (tone !== 'danger') setTimeout(() => dismiss(added), action ? SHOWN_WITH_ACTION_MS : SHOWN_MS)
 }
 
 export function toastError(thrown: unknown): void {
@@ -29,6 +37,11 @@ export function toastError(thrown: unknown): void {
 
 function dismiss(gone: Toast): void {
   toasts.set(toasts.value.filter((shown) => shown !== gone))
+}
+
+function act(item: Toast): void {
+  dismiss(item)
+  void item.action?.run().catch(toastError).finally(refreshAll)
 }
 
 export function Toasts(): JSX.Element {
@@ -45,6 +58,11 @@ export function Toasts(): JSX.Element {
         <div key={item.text} class={`toast tone-${item.tone}`}>
           <Icon name={item.tone === 'success' ? 'check' : item.tone === 'danger' ? 'alert' : 'info'} />
           <p>{item.text}</p>
+          {item.action && (
+            <button type="button" class="button is-small" onClick={() => act(item)}>
+              {item.action.label}
+            </button>
+          )}
           <button
             type="button"
             class="button is-ghost is-small is-square"

@@ -59,7 +59,7 @@ describe.skipIf(NO_OWNERS || !hasChromium)('the Files and People pages', () => {
       mimeType: name.endsWith('.svg') ? 'image/svg+xml' : 'text/html',
       buffer: Buffer.from(content),
     }))
-    await page.locator('input[type=file]').setInputFiles(chosen)
+    await page.locator('input[type=file][multiple]').setInputFiles(chosen)
   }
 
   async function download(name: string): Promise<Buffer> {

@@ -8,6 +8,7 @@ import {
 } from '../../../clients/web/pages/files/listing.ts'
 import { displayName, fileRoute } from '../../../clients/web/pages/files/paths.ts'
 import { replicationState } from '../../../clients/web/pages/files/replication.ts'
+import { readTrash } from '../../../clients/web/pages/files/trash-listing.ts'
 import { UploadQueue, UPLOADS_COUNT_MAX, type NewUpload } from '../../../clients/web/pages/files/upload-queue.ts'
 
 describe('a large directory', () => {
@@ -31,6 +32,46 @@ describe('a large directory', () => {
     const expected = names.filter((name) => name.startsWith(prefix))
     expect(pages.flat()).toEqual(expected)
     expect(pages).toHaveLength(Math.ceil(expected.length / LISTED_COUNT_MAX) || 1)
+  })
+})
+
+describe('the trash', () => {
+  const entryOf = (path: string, remover?: number) =>
+    ({
+      id: 1,
+      path: path.replace(/\/$/, ''),
+      type: path.endsWith('/') ? 'directory' : 'file',
+      sizeBytes: 0,
+      reason: 'removed',
+      atMs: 0,
+      remover,
+    }) as const
+
+  test('counts with a folder only what restoring or purging it by its remover takes', async () => {
+    const entries = [
+      entryOf('/d/', 7),
+      entryOf('/d-x', 7),
+      entryOf('/d/a', 7),
+      entryOf('/d/a', 7),
+      entryOf('/d/b', 8),
+      entryOf('/d/e/', 8),
+      entryOf('/d/e/f', 7),
+      entryOf('/s/'),
+      entryOf('/s/a'),
+    ]
+    const { rows } = await readTrash(async () => ({ entries }), { top: '/', from: '' })
+    expect(rows.map(({ path, contentsCount }) => `${path} ${contentsCount}`).join()).toBe(
+      '/d 2,/d-x 0,/d/a 0,/d/b 0,/d/e 0,/s 0,/s/a 0',
+    )
+  })
+
+  test('marks a folder whose contents continue on the next page', async () => {
+    const files = Array.from({ length: LISTED_COUNT_MAX }, (_, at) => entryOf(`/d/${at}`, 7))
+    const page = { entries: [entryOf('/c/', 7), entryOf('/d/', 7), ...files], next: 'more' }
+    expect(await readTrash(async () => page, { top: '/', from: '' })).toMatchObject({
+      rows: [{ isPartial: false }, { isPartial: true }],
+      next: 'more',
+    })
   })
 })
 

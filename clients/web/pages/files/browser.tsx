@@ -8,8 +8,10 @@ import { entryColumns } from './entry-columns.tsx'
 import { FileDialog } from './file-dialog.tsx'
 import { readListing, type DirectoryReader, type Listing } from './listing.ts'
 import { NameDialog } from './name-dialog.tsx'
+import { PathLinks } from './names.tsx'
 import { displayName, joinPath, namesOf, SNAPSHOTS, volumeRoute, type Location } from './paths.ts'
-import { findEntry, makeDirectory, uploadQueue } from './requests.ts'
+import { findEntry, makeDirectory } from './requests.ts'
+import { uploadFiles, uploadFolder } from './upload-sources.ts'
 
 /** The name for which the page asks whether the member may add files to a directory. It is never created. */
 const PROBE_NAME = '.roost-upload-check'
@@ -47,7 +49,7 @@ export function Browser(location: Location): JSX.Element {
   return (
     <>
       <div class="toolbar">
-        <PathLinks {...location} />
+        <PathLinks {...location} hrefOf={(to) => href(['files', volume], { path: to })} />
         <SearchBox
           label="Name starts with"
           placeholder="Name starts with…"
@@ -111,45 +113,34 @@ function downloadFolder({ volume, path }: Location): Promise<void> {
   return download(filename, (request) => request('/console/actions/xfs/archive', { json: { volume, path } }))
 }
 
-function PathLinks({ volume, path }: Location): JSX.Element {
-  const names = namesOf(path)
-  return (
-    <nav class="files-path" aria-label="Folder">
-      {[volume, ...names].map((name, depth) => (
-        <span key={depth}>
-          <a
-            href={href(['files', volume], { path: joinPath(...names.slice(0, depth)) })}
-            aria-current={depth === names.length ? 'location' : undefined}
-          >
-            {displayName(name)}
-          </a>
-        </span>
-      ))}
-    </nav>
-  )
-}
-
 function AddButtons({ volume, path, refusal }: Location & { readonly refusal: string | undefined }): JSX.Element {
-  const picker = useRef<HTMLInputElement>(null)
+  const filePicker = useRef<HTMLInputElement>(null)
+  const folderPicker = useRef<HTMLInputElement>(null)
   const [isNaming, setNaming] = useState(false)
-  const upload = (input: HTMLInputElement): void => {
-    try {
-      uploadQueue.add(Array.from(input.files ?? [], (file) => ({ volume, path: joinPath(path, file.name), file })))
-    } catch (thrown) {
-      toastError(thrown)
-    }
+  const [isPreparing, setPreparing] = useState(false)
+  const upload = async (input: HTMLInputElement): Promise<void> => {
+    const files = Array.from(input.files ?? [])
     // Otherwise, choosing the same file again would not count as a change.
     input.value = ''
+    if (!input.webkitdirectory) return uploadFiles(files, { volume, path })
+    setPreparing(true)
+    await uploadFolder(files, { volume, path }).finally(() => setPreparing(false))
   }
+  const onChange = (event: { readonly currentTarget: HTMLInputElement }): void =>
+    void upload(event.currentTarget).catch(toastError)
   return (
     <div class="row">
       <Button icon="plus" disabledReason={refusal} onClick={() => setNaming(true)}>
         New folder
       </Button>
-      <Button variant="primary" icon="upload" disabledReason={refusal} onClick={() => picker.current?.click()}>
+      <Button icon="folder" busy={isPreparing} disabledReason={refusal} onClick={() => folderPicker.current?.click()}>
+        Upload folder
+      </Button>
+      <Button variant="primary" icon="upload" disabledReason={refusal} onClick={() => filePicker.current?.click()}>
         Upload
       </Button>
-      <input ref={picker} type="file" multiple hidden onChange={(event) => upload(event.currentTarget)} />
+      <input ref={filePicker} type="file" multiple hidden onChange={onChange} />
+      <input ref={folderPicker} type="file" hidden onChange={onChange} {...{ webkitdirectory: true }} />
       {isNaming && (
         <NameDialog
           title="New folder"

@@ -1,7 +1,9 @@
-import { api, formatBytes } from '../../lib/index.ts'
-import { confirm, download, Icon, IconButton, Time, type Column } from '../../ui/index.ts'
+import { formatBytes } from '../../lib/index.ts'
+import { download, IconButton, Time, type Column } from '../../ui/index.ts'
+import { deleteEntry } from './deletion.ts'
 import type { Entry } from './listing.ts'
-import { displayName, fileRoute, joinPath, volumeRoute, type Location } from './paths.ts'
+import { EntryName } from './names.tsx'
+import { displayName, fileRoute, joinPath, type Location } from './paths.ts'
 
 /** Returns the columns of a directory's table. With a `refusal`, entries cannot be deleted. */
 export function entryColumns(
@@ -10,25 +12,13 @@ export function entryColumns(
   refusal: string | undefined,
 ): Column<Entry>[] {
   const sizeOf = ({ type, sizeBytes }: Entry): number | undefined => (type === 'file' ? sizeBytes : undefined)
-  const remove = async (name: string, isDirectory: boolean): Promise<void> => {
-    const message = isDirectory
-      ? 'Only an empty folder can be deleted.'
-      : "It goes to the volume's trash, unless that is off. The command “roost fs undelete” brings it back from there."
-    if (await confirm({ title: `Delete ${displayName(name)}?`, message, confirmLabel: 'Delete', danger: true }))
-      await api.post(volumeRoute(volume, '/changes'), { type: 'remove', path: joinPath(path, name), isDirectory })
-  }
   return [
     {
       id: 'name',
       header: 'Name',
       grow: 4,
       sort: ({ name }) => name,
-      cell: ({ name, type }) => (
-        <span class={`files-name files-${type}`} title={displayName(name)}>
-          <Icon name={type === 'directory' ? 'folder' : type} />
-          <span class="truncate">{displayName(name)}</span>
-        </span>
-      ),
+      cell: ({ name, type }) => <EntryName name={name} type={type} />,
     },
     {
       id: 'owner',
@@ -70,7 +60,7 @@ export function entryColumns(
             <IconButton
               icon="trash"
               label={`Delete ${displayName(name)}`}
-              onClick={() => remove(name, type === 'directory')}
+              onClick={() => deleteEntry({ volume, path: joinPath(path, name) }, type === 'directory')}
             />
           )}
         </>

@@ -22,13 +22,30 @@ export async function makeDirectory({ volume, path }: Location): Promise<void> {
 
 const send: UploadTarget['send'] = async (upload, signal, onProgress) => {
   const { volume, path, file, ifVersion } = upload
+  await requireReadable(file)
   if (file.size >= CHECKED_BYTES_MIN) {
     const query = { path, sizeBytes: file.size, ifVersion }
     const { refusal } = await api.get<Writable>(volumeRoute(volume, '/writable'), { query, signal })
     if (refusal) throw new ApiError(refusal.message, refusal)
   }
   const headers = ifVersion === 0 ? { 'if-none-match': '*' } : { 'if-match': `"${ifVersion}"` }
-  await api.upload(fileRoute(upload), file, { headers, signal, onProgress })
+  try {
+    // A pipe looks like an empty file, but sending it would block forever.
+    await api.upload(fileRoute(upload), file.size === 0 ? new Blob() : file, { headers, signal, onProgress })
+  } catch (thrown) {
+    // A browser reports a failure to read the file like one of the network.
+    if (thrown instanceof ApiError && thrown.isOffline) await requireReadable(file)
+    throw thrown
+  }
+}
+
+/** A file that has vanished since it was chosen can have the size 0, and must not be stored as an empty one. */
+async function requireReadable(file: Blob): Promise<void> {
+  try {
+    await (file.size === 0 ? file : file.slice(0, 1)).arrayBuffer()
+  } catch (cause) {
+    throw new Error('The browser cannot read this file. Check its permissions, and choose it again.', { cause })
+  }
 }
 
 /** The uploads of this tab. They continue while the user visits other pages of the console. */

@@ -12,10 +12,17 @@ export type UploadState =
   | { readonly type: 'waiting' | 'done' | 'skipped' | 'cancelled' }
   | { readonly type: 'sending'; readonly sentBytes: number }
   | { readonly type: 'conflict'; readonly existing: Existing }
-  | { readonly type: 'failed'; readonly reason: string }
+  | { readonly type: 'failed' | 'omitted'; readonly reason: string }
 
 export interface NewUpload extends Location {
   readonly file: Blob
+  /** What else may be missing from the folder that this file came from. */
+  readonly caveat?: string | undefined
+}
+
+/** A file or folder that is listed with the uploads, but cannot be sent or retried. */
+export interface Omission extends Location {
+  readonly reason: string
 }
 
 export interface Upload extends NewUpload {
@@ -58,18 +65,24 @@ export class UploadQueue {
   }
 
   /** Queues files, and forgets earlier ones that need no more attention. Throws if there are too many. */
-  add(files: readonly NewUpload[]): void {
+  add(files: readonly NewUpload[], omissions: readonly Omission[] = []): void {
     const kept = this.#uploads.some(isActive)
       ? this.#uploads
-      : this.#uploads.filter(({ state }) => state.type === 'conflict' || state.type === 'failed')
-    requireUploadCount(kept.length + files.length)
-    const added = files.map((file): Upload => ({
+      : this.#uploads.filter(({ state }) => ['conflict', 'failed', 'omitted'].includes(state.type))
+    requireUploadCount(kept.length + files.length + omissions.length)
+    const listed = (file: NewUpload, state: UploadState): Upload => ({
       ...file,
       id: this.#nextId++,
       ifVersion: 0,
-      state: { type: 'waiting' },
-    }))
-    this.#uploads = [...kept, ...added]
+      state,
+    })
+    this.#uploads = [
+      ...kept,
+      ...omissions.map(({ reason, ...location }) =>
+        listed({ ...location, file: new Blob() }, { type: 'omitted', reason }),
+      ),
+      ...files.map((file) => listed(file, { type: 'waiting' })),
+    ]
     this.#advance()
   }
 

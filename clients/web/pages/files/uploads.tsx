@@ -1,33 +1,38 @@
 import type { JSX } from 'preact'
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { formatBytes, formatCount, formatTime, plural, refreshAll, useDebounced } from '../../lib/index.ts'
-import { Badge, Button, Card, Meter } from '../../ui/index.ts'
+import { Badge, Button, Card, Message, Meter, Notice } from '../../ui/index.ts'
 import { displayName } from './paths.ts'
 import { uploadQueue } from './requests.ts'
 import { isActive, type Upload } from './upload-queue.ts'
 
 const SHOWN_COUNT_MAX = 8
 /** The states, in the order in which they need the user's attention. */
-const ORDER = ['conflict', 'failed', 'sending', 'waiting', 'cancelled', 'skipped', 'done'] as const
+const ORDER = ['conflict', 'failed', 'omitted', 'sending', 'cancelled', 'skipped', 'waiting', 'done'] as const
 const LABELS = { waiting: 'Waiting', done: 'Uploaded', skipped: 'Skipped', cancelled: 'Cancelled' }
 
 /** Shows the progress of uploads, and asks what to do about files that already exist. */
 export function Uploads(): JSX.Element | null {
   const [, setRevision] = useState(0)
+  const [isExpanded, setExpanded] = useState(false)
   useLayoutEffect(() => uploadQueue.watch(() => setRevision((before) => before + 1)), [])
   const { uploads } = uploadQueue
   const active = uploads.filter(isActive)
   const isBusy = active.length > 0
   const byState = Object.groupBy(uploads, ({ state }) => state.type)
-  const { conflict = [], failed = [], done = [] } = byState
+  const { conflict = [], failed = [], waiting = [], done = [] } = byState
   const stored = useDebounced(done.length > 0 && `${done.length} ${done.at(-1)?.id}`)
   useEffect(() => {
     if (stored) refreshAll()
   }, [stored])
   if (uploads.length === 0) return null
+  const missingCount = uploads.length - active.length - done.length
+  const notableCount = uploads.length - waiting.length - done.length
+  const shownCount = Math.max(SHOWN_COUNT_MAX, isExpanded ? notableCount : 0)
+  const caveats = new Set(uploads.flatMap(({ caveat }) => caveat ?? []))
   // A short list keeps its order, so that its buttons stay in place.
   const shown =
-    uploads.length > SHOWN_COUNT_MAX ? ORDER.flatMap((type) => byState[type] ?? []).slice(0, SHOWN_COUNT_MAX) : uploads
+    uploads.length > SHOWN_COUNT_MAX ? ORDER.flatMap((type) => byState[type] ?? []).slice(0, shownCount) : uploads
   const actions = (
     <>
       {conflict.length > 1 && (
@@ -60,21 +65,36 @@ export function Uploads(): JSX.Element | null {
   const summary = (
     <span role="status">
       {formatCount(done.length)} of {plural(uploads.length, 'file')} uploaded
+      {missingCount > 0 && `, ${formatCount(missingCount)} not uploaded`}
     </span>
   )
   return (
     <Card title="Uploads" description={summary} actions={actions}>
+      {Array.from(caveats, (caveat) => (
+        <Notice key={caveat}>
+          <Message text={caveat} />
+        </Notice>
+      ))}
       <ul class="files-uploads" aria-label="Uploads">
         {shown.map((upload) => (
           <li key={upload.id}>
             <span class="files-upload-name">
               {displayName(`${upload.volume}:${upload.path}`)}{' '}
-              <span class="muted small">{formatBytes(upload.file.size)}</span>
+              {upload.state.type !== 'omitted' && <span class="muted small">{formatBytes(upload.file.size)}</span>}
             </span>
             <Progress upload={upload} />
           </li>
         ))}
-        {uploads.length > shown.length && <li class="muted">and {formatCount(uploads.length - shown.length)} more</li>}
+        {uploads.length > shown.length && (
+          <li>
+            <span class="muted">and {formatCount(uploads.length - shown.length)} more</span>
+            {notableCount > shownCount && (
+              <Button small onClick={() => setExpanded(true)}>
+                Show all that were not uploaded
+              </Button>
+            )}
+          </li>
+        )}
       </ul>
     </Card>
   )
@@ -120,14 +140,16 @@ function Progress({ upload }: { readonly upload: Upload }): JSX.Element {
         </span>
       </>
     )
-  if (state.type === 'failed')
+  if (state.type === 'failed' || state.type === 'omitted')
     return (
       <>
         <Badge tone="danger">Failed</Badge>
         <span class="small">{state.reason}</span>
-        <Button small onClick={resume}>
-          Retry
-        </Button>
+        {state.type === 'failed' && (
+          <Button small onClick={resume}>
+            Retry
+          </Button>
+        )}
       </>
     )
   return <Badge tone={state.type === 'done' ? 'success' : 'neutral'}>{LABELS[state.type]}</Badge>

@@ -8,12 +8,14 @@ import { Copies } from './copies.tsx'
 import { joinPath, volumeRoute } from './paths.ts'
 import { replicationState } from './replication.ts'
 import { NewSnapshotDialog, Snapshots } from './snapshots.tsx'
+import { Trash } from './trash.tsx'
 import { Uploads } from './uploads.tsx'
 
 /** How often to ask for the progress of a repair while it is shown. */
 const PROGRESS_MS = 1_000
 const TABS = [
   { id: 'browse', label: 'Browse' },
+  { id: 'trash', label: 'Trash' },
   { id: 'snapshots', label: 'Snapshots' },
   { id: 'copies', label: 'Copies' },
 ]
@@ -63,6 +65,11 @@ export function VolumePage({ name }: { readonly name: string }): JSX.Element {
             {tab === 'browse' && (
               <MembersOnly>
                 <Browser key={path} volume={name} path={path} />
+              </MembersOnly>
+            )}
+            {tab === 'trash' && (
+              <MembersOnly>
+                <Trash volume={volume} />
               </MembersOnly>
             )}
             {tab === 'snapshots' && <Snapshots volume={name} refusal={refusal} />}
