@@ -19,12 +19,6 @@ export function FileDialog({ volume, path, onClose }: Location & { readonly onCl
     everyMs: 0,
   })
   const machines = [...new Set(where.data?.pieces.flatMap(({ stores }) => stores))].map(nameOf).sort()
-  // An empty file satisfies no range.
-  const open = (bytesMax: number, signal: AbortSignal): Promise<Response> =>
-    api.fetch(fileRoute({ volume, path }), {
-      headers: query.data?.sizeBytes ? { range: `bytes=0-${bytesMax - 1}` } : {},
-      signal,
-    })
   const action =
     query.data?.type === 'directory' ? (
       <Button variant="primary" icon="folder" href={href(['files', volume], { path })}>
@@ -42,9 +36,7 @@ export function FileDialog({ volume, path, onClose }: Location & { readonly onCl
     )
   return (
     <Dialog wide title={displayName(name)} onClose={onClose} footer={action}>
-      {query.data?.type === 'file' && (
-        <Preview key={path} id={`${query.data.modifiedMs} ${query.data.sizeBytes}`} open={open} />
-      )}
+      {query.data?.type === 'file' && <FilePreview key={path} {...query.data} volume={volume} path={path} />}
       <Code copy>{`${volume}:${path}`}</Code>
       {target && (
         <p>
@@ -66,4 +58,15 @@ export function FileDialog({ volume, path, onClose }: Location & { readonly onCl
       </Loaded>
     </Dialog>
   )
+}
+
+export function FilePreview({
+  sizeBytes,
+  modifiedMs,
+  ...location
+}: Location & Pick<FileEntry, 'sizeBytes' | 'modifiedMs'>): JSX.Element {
+  // An empty file satisfies no range.
+  const open = (bytesMax: number, signal: AbortSignal): Promise<Response> =>
+    api.fetch(fileRoute(location), { headers: sizeBytes ? { range: `bytes=0-${bytesMax - 1}` } : {}, signal })
+  return <Preview id={`${modifiedMs} ${sizeBytes}`} open={open} />
 }

@@ -1,8 +1,8 @@
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { PermissionsReport } from '../../../../node/api/index.ts'
-import type { VolumeHealth, VolumeList as Names, VolumeReport } from '../../../../xfs/service/index.ts'
-import { api, formatBytes, formatCount, href, refusalText, useQuery, useRoster } from '../../lib/index.ts'
+import type { ConflictList, VolumeHealth, VolumeList as Names, VolumeReport } from '../../../../xfs/service/index.ts'
+import { api, formatBytes, formatCount, href, plural, refusalText, useQuery, useRoster } from '../../lib/index.ts'
 import { Badge, Button, Card, Empty, Loaded, Message, Notice, Page, Table, type Column } from '../../ui/index.ts'
 import { NewVolumeDialog } from './new-volume.tsx'
 import { volumeRoute } from './paths.ts'
@@ -18,6 +18,7 @@ interface Row {
   readonly state: ReplicationState
   readonly volume?: VolumeReport
   readonly problem?: string
+  readonly conflictsCount?: number | undefined
 }
 
 type Volumes = Names & { readonly rows: readonly Row[] }
@@ -97,11 +98,14 @@ function columnsOf(nameOf: (id: string) => string): Column<Row>[] {
     {
       id: 'state',
       header: 'State',
-      minWidth: 150,
-      cell: ({ state }) => (
-        <Badge dot tone={state.tone}>
-          {state.label}
-        </Badge>
+      minWidth: 190,
+      cell: ({ state, conflictsCount = 0 }) => (
+        <>
+          <Badge dot tone={state.tone}>
+            {state.label}
+          </Badge>{' '}
+          {conflictsCount > 0 && <Badge tone="warning">{plural(conflictsCount, 'conflict')}</Badge>}
+        </>
       ),
       sort: ({ state }) => state.label,
     },
@@ -152,7 +156,16 @@ async function loadVolumes(signal: AbortSignal): Promise<Volumes> {
     try {
       const volume = await api.get<VolumeReport>(volumeRoute(name), { signal })
       const health = await api.get<VolumeHealth>(volumeRoute(name, '/health'), { signal })
-      return { name, volume, state: replicationState(health, volume.copiesCount) }
+      // A member who cannot list conflicts can still see the volume.
+      const list = volume.allowsOffline
+        ? await api.get<ConflictList>(volumeRoute(name, '/conflicts'), { signal }).catch(() => undefined)
+        : undefined
+      return {
+        name,
+        volume,
+        conflictsCount: list?.conflicts.length,
+        state: replicationState(health, volume.copiesCount),
+      }
     } catch (thrown) {
       signal.throwIfAborted()
       return unreachable((thrown as Error).message)

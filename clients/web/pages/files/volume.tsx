@@ -1,9 +1,10 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { VolumeHealth, VolumeReport } from '../../../../xfs/service/index.ts'
+import type { ConflictList, VolumeHealth, VolumeReport } from '../../../../xfs/service/index.ts'
 import { formatBytes, href, plural, useParam, useQuery, useRoster, useSession } from '../../lib/index.ts'
-import { Badge, Button, Loaded, MembersOnly, Page, Tabs } from '../../ui/index.ts'
+import { Badge, Button, Loaded, MembersOnly, Notice, Page, Tabs } from '../../ui/index.ts'
 import { Browser } from './browser.tsx'
+import { Conflicts } from './conflicts.tsx'
 import { Copies } from './copies.tsx'
 import { joinPath, volumeRoute } from './paths.ts'
 import { replicationState } from './replication.ts'
@@ -13,9 +14,12 @@ import { Uploads } from './uploads.tsx'
 
 /** How often to ask for the progress of a repair while it is shown. */
 const PROGRESS_MS = 1_000
+/** How often to ask for conflicts while they are not shown. The catalog walks each conflicting folder to answer. */
+const CONFLICTS_MS = 30_000
 const TABS = [
   { id: 'browse', label: 'Browse' },
   { id: 'trash', label: 'Trash' },
+  { id: 'conflicts', label: 'Conflicts' },
   { id: 'snapshots', label: 'Snapshots' },
   { id: 'copies', label: 'Copies' },
 ]
@@ -32,6 +36,12 @@ export function VolumePage({ name }: { readonly name: string }): JSX.Element {
   )
   const { nameOf } = useRoster()
   const { member } = useSession()
+  const conflicts = useQuery<ConflictList>(
+    data && member && volumeRoute(name, '/conflicts'),
+    tab === 'conflicts' ? {} : { everyMs: CONFLICTS_MS },
+  )
+  const conflictsCount = conflicts.data?.conflicts.length ?? 0
+  const tabs = TABS.filter(({ id }) => id !== 'conflicts' || id === tab || conflictsCount > 0 || data?.allowsOffline)
   const [isSnapshotting, setSnapshotting] = useState(false)
   const refusal =
     data && data.owner !== member?.id
@@ -58,10 +68,23 @@ export function VolumePage({ name }: { readonly name: string }): JSX.Element {
         )
       }
     >
+      {conflictsCount > 0 && tab !== 'conflicts' && (
+        <Notice
+          tone="warning"
+          title={`This volume has ${plural(conflictsCount, 'conflict')}`}
+          action={
+            <Button small href={href(['files', name], { tab: 'conflicts' })}>
+              Review
+            </Button>
+          }
+        >
+          Some offline changes could not be merged.
+        </Notice>
+      )}
       <Uploads />
       <Loaded query={query}>
         {(volume) => (
-          <Tabs label="Volume" value={tab} onChange={setTab} tabs={TABS}>
+          <Tabs label="Volume" value={tab} onChange={setTab} tabs={tabs}>
             {tab === 'browse' && (
               <MembersOnly>
                 <Browser key={path} volume={name} path={path} />
@@ -70,6 +93,11 @@ export function VolumePage({ name }: { readonly name: string }): JSX.Element {
             {tab === 'trash' && (
               <MembersOnly>
                 <Trash volume={volume} />
+              </MembersOnly>
+            )}
+            {tab === 'conflicts' && (
+              <MembersOnly>
+                <Loaded query={conflicts}>{(list) => <Conflicts volume={name} conflicts={list.conflicts} />}</Loaded>
               </MembersOnly>
             )}
             {tab === 'snapshots' && <Snapshots volume={name} refusal={refusal} />}
