@@ -1,6 +1,7 @@
 import type { ConsoleAction } from '../../overlay/contract/index.ts'
 import { RoostError, shape } from '../../overlay/index.ts'
 import { volumeOrPath } from './grid-path.ts'
+import { bringBack } from './volume-removal.ts'
 import { makeVolume } from './volumes.ts'
 
 const newVolume = shape.record({
@@ -9,6 +10,7 @@ const newVolume = shape.record({
   isEncrypted: shape.optional(shape.boolean),
   isShared: shape.optional(shape.boolean),
 })
+const removedVolume = shape.record({ name: shape.text(64), id: shape.text(64) })
 const folder = shape.record({ volume: shape.text(64), path: shape.text(4_096) })
 
 /** What the web console cannot do through the daemon's routes, because it involves the member's volume keys. */
@@ -21,6 +23,10 @@ export const consoleActions: Readonly<Record<string, ConsoleAction>> = {
       ...(isShared && { shared: true }),
     })
     return { name }
+  },
+  async 'restore-volume'(context, request) {
+    const { name, id } = removedVolume(await readJson(request), 'volume')
+    return bringBack(context, volumeOrPath(`${name}:/`).volume, id)
   },
   async archive(context, request) {
     const { volume, path } = folder(await readJson(request), 'folder')

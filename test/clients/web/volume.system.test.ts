@@ -168,6 +168,19 @@ describe.skipIf(NO_OWNERS || !hasChromium)("a volume's page", () => {
     expect(await pathsBelow('/brief')).toEqual([])
   })
 
+  test('restores a removed volume with its key', async () => {
+    await alice.json('fs', 'create', 'secret', '--encrypted')
+    await alice.json('fs', 'put', alice.write('note', 'kept'), 'secret:/')
+    await alice.json('fs', 'rm-volume', 'secret', '--yes')
+    await ui.goto('/files')
+    await button('Restore secret').waitFor()
+    await ui.checkAccessibility()
+    await button('Restore secret').click()
+    await see('Restored volume secret')
+    await page.getByRole('link', { name: 'secret', exact: true }).waitFor()
+    expect((await alice.run('fs', 'cat', 'secret:/note')).stdout).toBe('kept')
+  })
+
   test('warns, and offers no Undo, if the volume has no trash', async () => {
     await alice.json('fs', 'policy', 'home', '--trash', 'off')
     await ui.goto('/files/home')

@@ -6,6 +6,7 @@ import { api, formatBytes, formatCount, href, plural, refusalText, useQuery, use
 import { Badge, Button, Card, Empty, Loaded, Message, Notice, Page, Table, type Column } from '../../ui/index.ts'
 import { NewVolumeDialog } from './new-volume.tsx'
 import { volumeRoute } from './paths.ts'
+import { RemovedVolumes } from './removed-volumes.tsx'
 import { replicationState, type ReplicationState } from './replication.ts'
 import { Uploads } from './uploads.tsx'
 
@@ -86,6 +87,7 @@ export function VolumeList(): JSX.Element {
           </>
         )}
       </Loaded>
+      <RemovedVolumes />
       {isCreating && <NewVolumeDialog onClose={() => setCreating(false)} />}
     </Page>
   )
