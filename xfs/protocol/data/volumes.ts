@@ -312,7 +312,8 @@ export class Volumes {
   async make(name: string, { id: by, word, statement = '' }: Member, policy: VolumePolicy): Promise<VolumeInfo> {
     const { runtime, log } = this.#host
     if (!word) throw new RoostError('SIGNATURE_REQUIRED', `creating volume ${name} requires a signed request`)
-    if (this.of(name).isDerived) throw new RoostError('EEXIST', `volume ${name} already exists`)
+    if ((this.clashes.routeOf(name)?.name ?? name) !== name)
+      throw new RoostError('EEXIST', `volume ${name} already exists`)
     const { quotaBytes, keyId, goal, isQuorumAuto = false, trashMs, where, allowsOffline, isShared, ...rest } = policy
     const found: CatalogCommand = {
       type: 'found',
