@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { copiedMode, isSameSharing, modeUnder, type CopyKind } from '../protocol/index.ts'
+import { copiedMode, isSameSharing, modeUnder, type CopyKind, type Sharing } from '../protocol/index.ts'
 import type { FileMetadata } from '../service/trees/index.ts'
 import type { Tree, TreeEntry } from './tree.ts'
 
@@ -49,7 +49,7 @@ export function inPlaceOf<Source extends Described>(source: Source, existing: Tr
 }
 
 /** Returns `source` with a mode that gives nobody more in `place`, whose group or ACL may be another. */
-export function adaptedTo<Source extends Described>(source: Source, place: TreeEntry): Source {
+export function adaptedTo<Source extends Described>(source: Source, place: Sharing): Source {
   return { ...source, mode: modeUnder(place, source) }
 }
 

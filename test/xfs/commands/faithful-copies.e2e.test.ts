@@ -292,11 +292,11 @@ test.each([
 ])('%s into %s does not open a directory to those whom its source shuts out', async (command, volume) => {
   const name = `denied-${command.slice(0, 2)}-${volume}`
   const [from, to] = [`v:/${name}`, `${volume}:/${name}-copy`]
-  for (const line of [`group v pi ${BOB}`, `group ${volume} lab ${ANN}`]) await fs(line)
+  for (const line of [`group v board ${BOB}`, `group ${volume} lab ${ANN}`]) await fs(line)
   await fs(`mkdir -p ${from}/acl ${from}/group ${from}/plain ${to}`)
   await fs(`touch ${from}/acl/f ${from}/group/f ${from}/plain/f`)
   await fs(`acl ${from}/acl user:${ANN}:-`)
-  for (const line of [`chgrp pi ${from}/group`, `chmod 640 ${from}/group/f ${from}/plain/f`, `chgrp lab ${to}`])
+  for (const line of [`chgrp board ${from}/group`, `chmod 640 ${from}/group/f ${from}/plain/f`, `chgrp lab ${to}`])
     await fs(line)
   await fs(`${command} ${from} ${to}`)
   const reads = async (directory: string): Promise<boolean> => {

@@ -1,3 +1,4 @@
+import { posix } from 'node:path'
 import { pipe } from 'it-pipe'
 import { collect } from '../../../lib/common/streams/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
@@ -245,7 +246,10 @@ class Import {
         ? this.#tree.makeLink(at, target)
         : this.#tree.write(at, bytes, { ...source, mode }).then((entry) => this.#tally.written(entry)))
       if (type === 'file') this.#firstVersion = Math.min(this.#firstVersion, copy.version ?? 0)
-      const adapted = type === 'file' && hasOwnSharing(limited) ? adaptedTo(limited, copy) : limited
+      // With -a, an existing directory gets the archive's group and ACL once it is filled.
+      const place = (this.#widens && this.#directories.get(posix.dirname(path))) || copy
+      const sharing = place === copy ? copy : { group: place.group, members: (place.defaults ?? place).members }
+      const adapted = type === 'file' && hasOwnSharing(limited) ? adaptedTo(limited, sharing) : limited
       if (adapted.mode !== limited.mode) this.#tally.keptStricter()
       await this.#setMetadata(adapted, copy)
     }

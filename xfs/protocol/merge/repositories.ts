@@ -1,12 +1,13 @@
 /**
  * A Git directory merges as one: its refs, packs and logs mean something only together. If both sides have changed it, the
- * live one stays as it is, and the branch's is saved whole beside it.
+ * live one keeps all that it has, and the branch's is saved whole beside it.
  */
 
 import { asRoostError } from '../../../overlay/index.ts'
 import { below, type Entry } from '../catalog/index.ts'
 import { isUnchanged, splitPath, type Branch, type BranchEntry, type Change } from './branch.ts'
 import { conflictName } from './conflict-names.ts'
+import { addGitBranches } from './git-branches.ts'
 import type { LiveDirectory } from './live-volume.ts'
 import { hasSameAccess, narrowed, privateTo } from './metadata.ts'
 import type { MoveDependencies } from './moves.ts'
@@ -51,6 +52,7 @@ export class Repository {
     if (hasOurWork && hasTheirWork) {
       if (now?.type === 'directory') await this.#saveBeside(now, found)
       else tally.conflict('removed', found!.path)
+      if (found && now?.type === 'directory') await addGitBranches(this.#dependencies, this.#path, found)
       return true
     }
     // The index of the side that has done the work wins.

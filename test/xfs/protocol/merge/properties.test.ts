@@ -129,3 +129,22 @@ test.for(COMMAND_NAMES.slice(1).flatMap((ours) => COMMAND_NAMES.map((theirs) => 
     expect(await volume.tree()).toEqual(expected)
   },
 )
+
+test("a Git branch that both sides have moved also appears in the grid's repository, with its objects", async () => {
+  const heads = { '/.git/refs/heads/': '', '/.git/refs/heads/main': 'base', '/.git/refs/heads/idle': 'base' }
+  const volume = await DivergedVolume.begin({
+    base: (user) => user.put({ ...GIT, ...heads, '/.git/objects/aa/': '', '/.git/objects/aa/01': 'base' }),
+    branch: (user) => user.put({ '/.git/objects/aa/02': 'branch', '/.git/refs/heads/main': 'branch' }),
+    live: (user) =>
+      user.put({ '/.git/packed-refs': 'live' }).then(() => user.remove('/.git/refs/heads/main', '/.git/objects/aa/01')),
+  })
+  const live = await volume.tree()
+  await mergeWithCrashes(volume, seededRng(1))
+  const merged = Object.entries(await volume.tree()).filter(([path]) => path.startsWith('/.git/'))
+  expect(Object.fromEntries(merged)).toEqual({
+    ...live,
+    '/.git/objects/aa/01': 'base',
+    '/.git/objects/aa/02': 'branch',
+    '/.git/refs/heads/main.conflict-laptop': 'branch',
+  })
+})
