@@ -131,6 +131,7 @@ function sampleOf(route: string): Sample {
   const known = route.includes(' /aem/') ? forJobs : route.includes(' /xfs/') ? forFiles : { where: 'true' }
   return sampleRequest(route, document, {
     ...known,
+    ...(route.endsWith('/conflicts/{id}') && { id: '1' }),
     ...(route === 'POST /xfs/transfers' && { from: place, to: place }),
   })
 }
