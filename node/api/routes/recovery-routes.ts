@@ -101,8 +101,7 @@ export const routes = {
     audit: { action: 'vo.rebuild' },
     ...recovery,
     summary: 'Rebuild those groups from their surviving replicas',
-    description:
-      'A member who is not an admin rebuilds only the volumes that they own.',
+    description: 'A member who is not an admin rebuilds only the volumes that they own.',
   }),
   previewVolume: route('GET /vo/recovery/volumes/{volume}', {
     access: { callers: LOCAL },
