@@ -1,6 +1,7 @@
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs'
-import { rename, rm, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { writeFileAtomic } from '../../../lib/common/disk/index.ts'
 import { diskError, leadsIntoVolume } from '../../data/disk/index.ts'
 import { REDIRECT_VARIABLE, type OutputStream, type UnitOrder } from '../../protocol/index.ts'
 import { readRange } from '../../data/results/index.ts'
@@ -117,14 +118,9 @@ export class UnitLog {
   /** Copies the log from the volume that it went to, if any, because the job's grant ends with the job. */
   async keepVolumeFile(): Promise<void> {
     await this.#reopenInVolume()
-    const [file, copy] = [this.#volumeFile, logCopyOf(this.#directory, this.#stream)]
+    const file = this.#volumeFile
     if (!file || file.sizeBytes > COPIED_BYTES_MAX) return
-    try {
-      await writeFile(`${copy}.part`, file.read(0, this.#closing.signal), { mode: 0o600, flush: true })
-      await rename(`${copy}.part`, copy)
-    } finally {
-      await rm(`${copy}.part`, { force: true })
-    }
+    await writeFileAtomic(logCopyOf(this.#directory, this.#stream), await buffer(file.read(0, this.#closing.signal)))
   }
 
   close(): void {

@@ -79,7 +79,7 @@ test.each(Object.entries(NOUNS))('the commands under `%s` also work without it',
 
 test('distinguishes optional from required arguments', async () => {
   const text = await help('fs')
-  expect(text).toContain('  ls [path] ')
+  expect(text).toContain('  ls [paths...] ')
   expect(text).toContain('  find <words...> ')
 })
 

@@ -43,7 +43,7 @@ test('a file that cannot be written is left to a single write, and does not stop
   const fixture = await VolumeFixture.begin()
   await fixture.write('/old')
   const outcomes = await write(fixture, [fileOf('/no/such'), fileOf('/old'), fileOf('/'), fileOf('/new')])
-  expect(outcomes).toEqual([{}, { mode: 0o644 }, {}, { mode: 0o640 }])
+  expect(outcomes).toEqual([{}, { mode: 0o640 }, {}, { mode: 0o640 }])
   expect(await read(fixture, '/old')).toBe('/old')
 })
 
