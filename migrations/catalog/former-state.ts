@@ -47,6 +47,7 @@ class FormerAccess extends AccessRules {
   override requireMovable(): void {}
   override overwrite(): void {}
   override restore(): void {}
+  override remove(): void {}
 
   /** Before format 6, an entry of the trash came back with the permissions that it had had. */
   override undelete(trashed: Trashed, _by: number, isCopy: boolean): Undeletion {

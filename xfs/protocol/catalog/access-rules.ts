@@ -1,10 +1,18 @@
 import { RoostError } from '../../../overlay/index.ts'
 import { closedLike, type Permissions } from './access.ts'
-import { directoriesUpFrom, narrowedMode, placed, placesOfInode, reaches, type Placed } from './audience.ts'
-import type { Trash } from './history/index.ts'
+import { directoriesUpFrom, membersIn, narrowedMode, placed, placesOfInode, reaches, type Placed } from './audience.ts'
+import type { EntryName } from './entry-names.ts'
+import { locate, type Trash } from './history/index.ts'
 import { posixError } from './posix.ts'
 import type { Trashed } from './rows.ts'
-import type { ExistingPath, Tree } from './tree.ts'
+import type { Snapshots } from './snapshots.ts'
+import { ROOT, type ExistingPath, type Tree } from './tree.ts'
+
+interface AccessState {
+  readonly tree: Tree
+  readonly trash: Trash
+  readonly snapshots: Snapshots
+}
 
 /** How an entry of the trash comes back. */
 export interface Undeletion {
@@ -16,12 +24,12 @@ export interface Undeletion {
 
 /**
  * Keeps the invariant that data becomes readable by more members only when someone who may do so changes permissions,
- * or puts it in another place. Overwriting, restoring and undeleting never have that effect.
+ * or puts it in another place. Overwriting, removing, restoring and undeleting never have that effect.
  */
 export class AccessRules {
-  readonly #state: { readonly tree: Tree; readonly trash: Trash }
+  readonly #state: AccessState
 
-  constructor(state: { readonly tree: Tree; readonly trash: Trash }) {
+  constructor(state: AccessState) {
     this.#state = state
   }
 
@@ -45,6 +53,35 @@ export class AccessRules {
   overwrite(number: number, sourceMode: number, by: number): void {
     const { tree } = this.#state
     if (tree.owns(number, by)) this.#setMode(number, closedLike(tree.inode(number).mode, sourceMode))
+  }
+
+  /** Makes the snapshots keep what an entry withholds from its earlier versions, because it is about to lose its name. */
+  remove({ directory, name }: EntryName, number: number): void {
+    const { tree, snapshots } = this.#state
+    const [trees, entry] = [snapshots.trees(), tree.inode(number)]
+    if (trees.length === 0 || entry.type === 'link') return
+    const above = directoriesUpFrom(tree, directory).filter((one) => one !== ROOT)
+    const limitBelow = (kept: readonly number[]): Placed => ({
+      directories: above.filter((one) => !kept.includes(one)).map((one) => tree.inode(one)),
+      entry,
+    })
+    const whole = limitBelow([])
+    const rights = entry.type === 'file' ? (['read'] as const) : (['read', 'enter'] as const)
+    const mayUse = (member: number): boolean => rights.every((right) => reaches(tree, whole, member, right))
+    if ([...membersIn(tree, [whole])].every(mayUse)) return
+    const { path } = locate(tree, { directory, name }).location
+    for (const past of trees) {
+      const inPlace = past.entry(directory, name)
+      for (const version of new Set([number, inPlace ?? past.at(path) ?? number])) {
+        if (!past.has(version) || past.inode(version).type !== entry.type) continue
+        // The directories that were above it then go on guarding it, and each is dealt with when it is removed.
+        const limit = limitBelow(version === inPlace ? directoriesUpFrom(past, directory) : [])
+        const inode = past.inode(version)
+        const then = { directories: [], entry: version === inPlace ? tree.shared(inode, [directory]) : inode }
+        const mode = narrowedMode(tree, then, [limit], entry.type === 'directory')
+        if (mode !== inode.mode) past.setInode(version, { ...inode, mode })
+      }
+    }
   }
 
   /** Closes a new copy to those who cannot use its source, if that is in a snapshot. */

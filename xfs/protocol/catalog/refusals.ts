@@ -8,8 +8,7 @@ import { leadsToSnapshots } from './snapshots.ts'
 
 /**
  * Tells a refused member whom to ask, and for which command. The command names the entry that has stopped the request
- * and shares all directories below it, so it reveals nothing about what is there. The volume's owner can
- * always run it.
+ * and changes no other, so it neither reveals nor opens what is private below it. The volume's owner can always run it.
  */
 
 /** Runs a member's request, and adds that advice to an `EACCES`. It names members by id, like all replicated state. */
@@ -47,7 +46,7 @@ function adviceFor(state: CatalogState, closed: ClosedEntry, member: PeerId): st
   const isInSnapshot = tree !== state.tree || leadsToSnapshots({ path: closed.path })
   if (tree.owns(inode, by) && !isInSnapshot) return `you own it; run \`roost fs chmod u+rwX ${target}\``
   const command = (rights: string): string => {
-    if (tree.inode(inode).type === 'directory') return `\`roost fs acl -R ${target} user:${member}:${rights}\``
+    if (tree.inode(inode).type === 'directory') return `\`roost fs acl ${target} user:${member}:${rights}\``
     const directory = shellWord(`${volumeNameOf(id)}:${path.slice(0, path.lastIndexOf('/')) || '/'}`)
     const hasDefaults = tree.namesOf(inode).some((name) => tree.inode(name.directory).defaults)
     const entries = ['', ...(hasDefaults ? ['default:'] : [])].map((kind) => `${kind}user:${member}:${rights}`)

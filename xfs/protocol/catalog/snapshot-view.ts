@@ -4,7 +4,7 @@ import type { Right } from './access.ts'
 import { placesOfInode, reaches } from './audience.ts'
 import { Tree } from './tree.ts'
 
-/** A snapshot never changes, so its views share one index. A job's mount needs it for each request. */
+/** A snapshot's names never change, so its views share one index. A job's mount needs it for each request. */
 const NAMES = new WeakMap<object, EntryNames>()
 
 /**

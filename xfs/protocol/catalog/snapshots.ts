@@ -53,6 +53,11 @@ export class Snapshots {
       if (key < snapshotKey(index)) yield { ...snapshot, tree: this.#treeOf(key, snapshot.name) }
   }
 
+  /** Returns the trees of all snapshots. */
+  trees(): Tree[] {
+    return Array.from(this.#rows.snapshots.entriesFrom(''), ([key, { name }]) => this.#treeOf(key, name))
+  }
+
   /** Reports whether the schedule's period at this Unix time lacks a snapshot, and the tree has changed since the last. */
   isDue(atMs: number, changeId: number): boolean {
     const everyMs = this.#rows.volume.get('')?.schedule?.everyMs

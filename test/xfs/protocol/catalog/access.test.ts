@@ -215,7 +215,7 @@ describe('a file', () => {
       [{ type: 'set', ...place('/open'), mode: 0o700 }, pair('rename', '/lab/f', '/open/g')],
     ],
     ['a private successor', [pair('rename', '/open/f', '/lab/f'), { type: 'set', ...place('/lab/f'), mode: 0o600 }]],
-  ] as const)('is closed in snapshots by %s, and comes back from them closed', (_, commands) => {
+  ] as const)('is closed in snapshots by %s, also once it is removed, and comes back closed', (_, commands) => {
     const fixture = volume()
     fixture.write('/lab/f', 2)
     fixture.execute({ type: 'make-snapshot', name: 's' })
@@ -223,6 +223,23 @@ describe('a file', () => {
     for (const command of commands) fixture.execute(command)
     fixture.execute(pair('copy', '/.snap/s/lab/f', '/lab/old'))
     expect([isOpen(fixture, '/.snap/s/lab/f'), isOpen(fixture, '/lab/old')]).toEqual([false, false])
+    const last = commands.at(-1)
+    fixture.execute({ type: 'remove', place: last.place ?? last.to, isDirectory: false })
+    fixture.execute(pair('copy', '/.snap/s/lab/f', '/lab/f'))
+    expect([isOpen(fixture, '/.snap/s/lab/f'), isOpen(fixture, '/lab/f')]).toEqual([false, false])
+  })
+
+  test.each([
+    [0o700, false],
+    [0o750, true],
+  ])('is as open in snapshots as its directory was when that was removed: mode %i', (mode, expected) => {
+    const fixture = volume()
+    fixture.write('/lab/f', 2)
+    fixture.execute({ type: 'make-snapshot', name: 's' })
+    fixture.execute({ type: 'set', ...place('/lab'), mode })
+    fixture.execute({ type: 'remove', ...place('/lab/f'), isDirectory: false })
+    fixture.execute({ type: 'remove', ...place('/lab'), isDirectory: true })
+    expect(isOpen(fixture, '/.snap/s/lab/f')).toBe(expected)
   })
 
   test('names its readers, and what keeps the others out', () => {
@@ -252,7 +269,7 @@ describe('a refusal', () => {
   test('says the same about every path of a volume that was created private', () => {
     const fixture = new CatalogFixture({ isPrivate: true })
     fixture.write('/f', 1)
-    expect(open(fixture, '/f')).toContain('ask OWNER to run `roost fs acl -R home:/ user:OTHER:rX`')
+    expect(open(fixture, '/f')).toContain('ask OWNER to run `roost fs acl home:/ user:OTHER:rX`')
     for (const path of ['/missing', '/']) expect(open(fixture, path)).toBe(open(fixture, '/f'))
     expect(open(fixture, '/.snap/monday/f')).toContain('take a new snapshot')
   })
@@ -265,12 +282,12 @@ describe('a refusal', () => {
     fixture.execute({ type: 'make-link', ...place('/to-key'), target: 'key' })
     fixture.write('/key', 1)
     fixture.execute({ type: 'set', ...place('/key'), mode: 0o600 })
-    expect(open(fixture, '/a b/hidden/f')).toContain("`roost fs acl -R 'home:/a b/hidden' user:OTHER:rX`")
+    expect(open(fixture, '/a b/hidden/f')).toContain("`roost fs acl 'home:/a b/hidden' user:OTHER:rX`")
     expect(open(fixture, '/to-key')).toBe(
       'ask OWNER to run `roost fs acl home:/ user:OTHER:rX` and `roost fs chmod g+r home:/key`',
     )
     expect(open(fixture, '/to-hidden')).not.toContain('hidden')
-    expect(hintOf(() => fixture.write('/new', 1, { by: OTHER }))).toContain('-R home:/ user:OTHER:rwX`')
+    expect(hintOf(() => fixture.write('/new', 1, { by: OTHER }))).toContain('acl home:/ user:OTHER:rwX`')
   })
 
   test.each([
