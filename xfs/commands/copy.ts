@@ -119,6 +119,8 @@ export interface TransferOptions extends CopyOptions {
   readonly async?: true
   /** Copies recursively, with owners, groups, attributes and ACLs. */
   readonly archive?: true
+  /** False makes the destination the copy itself, even if it is a directory. */
+  readonly targetDirectory?: boolean
 }
 
 /**
@@ -165,11 +167,13 @@ async function copyOrMove(
     const location = locationOf(source)
     matches.push(...('url' in location ? [location] : await expand(grid, [source])))
   }
+  const isPlaced = options.targetDirectory === false
+  if (isPlaced && matches.length > 1) throw new RoostError('USAGE', `-T takes one source, but got ${matches.length}`)
   const started: TransferReport[] = []
   const failures = new Failures(tally)
   for (const from of matches)
     if ('volume' in from && 'volume' in to && from.volume === to.volume) {
-      const { path } = await destinationResolver(grid, to, matches.length)(copiedName(from))
+      const { path } = isPlaced ? to : await destinationResolver(grid, to, matches.length)(copiedName(from))
       const volume = new VolumeTree(context, to.volume, grid)
       if (isMove) await volume.rename(from.path, path).then(() => tally.file())
       else await copyWithin({ volume, tally, failures, options }, from.path, { path, isNamed: path === to.path })
@@ -182,6 +186,7 @@ async function copyOrMove(
         isMove,
         isArchive: options.archive,
         isForced: options.force,
+        ...(isPlaced && { isPlaced }),
       })
       started.push(transfer)
       if (!options.async) tally.add(await waitForTransfer(context, grid, transfer))

@@ -330,6 +330,15 @@ test('an interrupted get resumes unless the file has changed', async () => {
   expect(readFileSync(join(directory, 'large')).equals(second)).toBe(true)
 })
 
+test('mv -T finishes a move into a directory that exists', async () => {
+  await fs('mk', 'half')
+  await fs('mkdir', 'home:/q', 'half:/q')
+  await fs('touch', 'home:/q/log', 'half:/q/other')
+  await fs('mv', '-T', 'home:/q', 'half:/q')
+  expect((await machine.run('fs', 'ls', 'half:/q')).stdout).toBe('log\nother\n')
+  await expect(fs('stat', 'home:/q')).rejects.toThrow('ENOENT')
+})
+
 // Keep this test last, because it adds a second node to the grid.
 test('a new volume is closed to another member until its owner runs the command that the refusal names', async () => {
   await fs('mk', 'closed')
@@ -346,8 +355,8 @@ test('a new volume is closed to another member until its owner runs the command 
   for (const line of ['snap ls closed', 'stat closed:/', 'cat closed:/*', 'undelete --list closed:/'])
     expect((await other.run('fs', ...line.split(' '))).stderr, line).toContain('EACCES')
 
-  // The first command shares the directories, and the second the private file.
-  for (const verb of ['acl', 'chmod']) {
+  // Each command opens one entry: the root, the private directory, and the private file.
+  for (const verb of ['acl', 'acl', 'chmod']) {
     const { stderr } = await other.run('fs', 'cat', 'closed:/d/key')
     const [, owner, command = ''] = /ask (.+?) to run `roost fs (.+?)`/.exec(stderr) ?? []
     // Both members have the same name.

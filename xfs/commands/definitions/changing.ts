@@ -30,6 +30,7 @@ export function registerChanging(fs: Command, context: CommandContext): void {
   fs.command('mv')
     .description('move files and directories: atomically within a volume, otherwise by copying')
     .argument('<paths...>', 'sources, then the destination, in the same forms as for cp')
+    .option('-T, --no-target-directory', 'move to the destination itself, not into it; finishes an incomplete move')
     .option('--force', 'when copying, let a file or link replace a directory that is not empty')
     .option('--async', 'print the transfer ids and return without waiting')
     .action(async (paths: string[], options: TransferOptions) =>

@@ -45,7 +45,11 @@ export interface CopyOptions {
 /** Copies a file or a directory tree. Each file is written atomically. Entries that fail are reported at the end. */
 export async function copy(from: Endpoint, to: Endpoint, options: CopyOptions): Promise<void> {
   const { signal, progress, isRecursive, isMove, isArchive = false, isResumed = false, isForced } = options
-  const trees = { from: new (isMove ? MovedTree : SiteTree)(from.site, signal), to: new SiteTree(to.site, signal) }
+  const ends = [from.displayName, to.displayName] as const
+  const trees = {
+    from: isMove ? new MovedTree(from.site, signal, ends) : new SiteTree(from.site, signal),
+    to: new SiteTree(to.site, signal),
+  }
   // Moving a link moves the link itself, and must not empty its target.
   const source = await trees.from.find(from.path, { isLink: isMove })
   if (!source) throw new RoostError('ENOENT', `${from.displayName} does not exist`)

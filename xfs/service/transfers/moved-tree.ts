@@ -1,7 +1,7 @@
-import { asRoostError, RoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, shellWord } from '../../../overlay/index.ts'
 import type { TreeEntry } from '../../copy/index.ts'
 import { SiteTree } from './site-tree.ts'
-import type { SiteEntry } from './sites/index.ts'
+import type { Site, SiteEntry } from './sites/index.ts'
 
 /** The source of a move. It removes an entry only if that is still as it was before it was copied. */
 export class MovedTree extends SiteTree {
@@ -9,6 +9,14 @@ export class MovedTree extends SiteTree {
   readonly #before = new Map<string, SiteEntry | undefined>()
   /** The files with several names, by inode. Only the first name is read, and the others become links to its copy. */
   readonly #linked = new Map<TreeEntry['inode'], SiteEntry | undefined>()
+
+  /** The command that moves what is left. Repeating the first one would move it into its own copy. */
+  readonly #rest: string
+
+  constructor(site: Site, signal: AbortSignal, ends: readonly [from: string, to: string]) {
+    super(site, signal)
+    this.#rest = `\`roost fs mv -T ${ends.map(shellWord).join(' ')}\``
+  }
 
   /** Records the state of a file or link. Call it before reading that. */
   async remember({ path, inode, linksCount }: TreeEntry): Promise<void> {
@@ -25,7 +33,7 @@ export class MovedTree extends SiteTree {
     const changed = (cause?: unknown): RoostError =>
       new RoostError('ESTALE', `${this.describe(path)} changed while it was copied, so it was not removed`, {
         cause,
-        hint: 'its copy may be out of date; move it again once nothing writes to it',
+        hint: `its copy may be out of date; once nothing writes to it, run ${this.#rest}`,
       })
     if (stampOf(before) !== stampOf(await this.site.lookup(path, { isLink: true }))) throw changed()
     await this.site.remove(path, type, type === 'file' ? before?.version : undefined).catch((cause: unknown) => {
@@ -34,7 +42,7 @@ export class MovedTree extends SiteTree {
       if (code !== 'EBUSY') throw cause
       throw new RoostError(code, `${message}, so it was copied but not removed`, {
         cause,
-        hint: 'move it again once it is closed and not pinned',
+        hint: `once it is closed and not pinned, run ${this.#rest}`,
       })
     })
   }

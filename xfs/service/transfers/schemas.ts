@@ -28,6 +28,7 @@ export const newTransferSchema = z.object({
     .boolean()
     .optional()
     .openapi({ description: 'Let a file or link replace a directory that is not empty.' }),
+  isPlaced: z.boolean().optional().openapi({ description: 'Make `to` the copy itself, even if it is a directory.' }),
 })
 
 export const transferSchema = z

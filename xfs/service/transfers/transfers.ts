@@ -39,7 +39,7 @@ export class Transfers {
 
   /** Queues a transfer. Throws `BUSY` if the queue is full. */
   async start(
-    { from, to, isRecursive = false, isMove, isArchive, isForced }: NewTransfer,
+    { from, to, isRecursive = false, isMove, isArchive, isForced, isPlaced = false }: NewTransfer,
     member: string,
   ): Promise<TransferReport> {
     for (const location of [from, to]) schemeOf(location)
@@ -49,7 +49,7 @@ export class Transfers {
       })
     if (isMove) requireMovable(from, to)
     const options = { ...(isMove && { isMove }), ...(isArchive && { isArchive }), ...(isForced && { isForced }) }
-    return this.queue({ member, from, to, isRecursive, ...options })
+    return this.queue({ member, from, to, isRecursive, isPlaced, ...options })
   }
 
   /** Queues a transfer that the caller has checked. */
@@ -61,8 +61,8 @@ export class Transfers {
     const record: TransferRecord = {
       id: randomBytes(4).toString('hex'),
       isRecursive: true,
-      ...request,
       isPlaced: false,
+      ...request,
       state: 'waiting',
       createdMs: Math.floor(host.runtime.wallMs),
       bytes: 0,

@@ -60,6 +60,7 @@ test('a move keeps a source that is written to while it is copied, under all its
   await expect(move(home, { progress: { ...progress, bytes } })).rejects.toMatchObject({
     code: 'ESTALE',
     message: expect.stringContaining('from/log changed while it was copied'),
+    hint: expect.stringContaining('roost fs mv -T '),
   })
   expect(readTree(join(home, 'from'))).toEqual({ log: 'first second', other: 'first second' })
 })
