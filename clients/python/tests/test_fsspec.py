@@ -101,6 +101,8 @@ def test_copies_keep_private_files_and_directories_private(grid, fs, root, tmp_p
     for top in (f"{root}/put", f"{volume}/moved"):
         assert [fs.info(path)["mode"] for path in (top, f"{top}/key")] == [0o700, 0o600]
     assert not fs.exists(f"{root}/copy")
+    fs.get(f"{root}/put", str(tmp_path / "got"), recursive=True)
+    assert [(tmp_path / name).stat().st_mode & 0o777 for name in ("got", "got/key")] == [0o700, 0o600]
 
 
 def test_a_move_removes_only_what_it_has_moved(fs, root):

@@ -19,6 +19,7 @@ from urllib.parse import quote
 
 from fsspec.callbacks import Callback, NoOpCallback
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
+from fsspec.utils import isfilelike
 
 from ._errors import RoostError
 from ._grid import Grid, connect
@@ -127,6 +128,19 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
     def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **_: Any) -> None:
         with self.open(path, "xb" if mode == "create" else "wb") as file:
             file.write(value)
+
+    def get_file(
+        self, rpath: str, lpath: Any = None, callback: Callback | None = None, outfile: Any = None, **options: Any
+    ) -> None:
+        """Downloads a file. Like `cp`, it gives a new file or directory its source's mode, less the umask."""
+        if outfile is None and not isfilelike(lpath):
+            entry = self.info(rpath)
+            if entry["type"] == "directory":
+                os.makedirs(lpath, entry["mode"] & 0o777 | 0o700, exist_ok=True)
+                return
+            os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
+            os.close(os.open(lpath, os.O_WRONLY | os.O_CREAT, entry["mode"] & 0o777 | 0o600))
+        super().get_file(rpath, lpath, callback or NoOpCallback(), outfile, **options)
 
     def put_file(
         self, lpath: str, rpath: str, callback: Callback | None = None, mode: str = "overwrite", **_: Any
