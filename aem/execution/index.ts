@@ -17,6 +17,7 @@ export {
   DOWNLOAD_OPTIONS,
   downloadFrom,
   listOutputs,
+  copiedModes,
   openFile,
   openOutput,
   OUTPUT_FILES_MAX,

@@ -83,12 +83,12 @@ export interface BorrowedVolume {
   /**
    * Lists a path recursively, with relative names and each directory before its contents. A file yields one entry with
    * an empty name. Follows symbolic links to files; skips dangling links and links to directories, and calls
-   * `onSkipped` for each of them.
+   * `onSkipped` for each of them. `isOpen` says that its mode, and those of the listed directories, let others read it.
    */
   below(
     path: string,
     onSkipped?: (name: string, reason: string) => void,
-  ): AsyncIterable<{ readonly name: string; readonly isDirectory: boolean }>
+  ): AsyncIterable<{ readonly name: string; readonly isDirectory: boolean; readonly isOpen?: boolean }>
   open(path: string): Promise<BorrowedFile>
   /** Opens a file for reading and writing. A missing file is created with `mode` on the first `sync`. */
   edit(path: string, options: { readonly mode?: number; readonly signal: AbortSignal }): Promise<EditedFile>
@@ -170,5 +170,7 @@ export interface Publishing {
 export interface PublishedFile {
   readonly name: string
   readonly mode: number
+  /** The modes of the directories in `name`, from the top down. */
+  readonly directoryModes?: readonly number[]
   readonly bytes: AsyncIterable<Uint8Array>
 }

@@ -54,9 +54,12 @@ export function gridFiles(dependencies: GrantedVolumeDependencies): GridFiles {
   }
 }
 
+const OTHERS_READ = 0o004
+
 interface Below {
   readonly name: string
   readonly isDirectory: boolean
+  readonly isOpen: boolean
 }
 
 type OnSkipped = (name: string, reason: string) => void
@@ -71,17 +74,20 @@ class GrantedVolume implements BorrowedVolume {
   }
 
   async *below(path: string, onSkipped?: OnSkipped): AsyncGenerator<Below, void, void> {
-    if ((await this.#lookup(path)).type === 'directory') yield* this.#inside(path, '', onSkipped)
-    else yield { name: '', isDirectory: false }
+    const { type, mode } = await this.#lookup(path)
+    const top = { name: '', isDirectory: type === 'directory', isOpen: (mode & OTHERS_READ) !== 0 }
+    if (top.isDirectory) yield* this.#inside(path, top, onSkipped)
+    else yield top
   }
 
-  async *#inside(root: string, directory: string, onSkipped?: OnSkipped): AsyncGenerator<Below, void, void> {
-    for await (const [name, { type }] of this.#entries(`${root}/${directory}`)) {
-      const below = directory + name
-      const problem = type === 'link' ? await this.#checkLink(`${root}/${below}`) : undefined
-      if (problem === undefined) yield { name: below, isDirectory: type === 'directory' }
-      else onSkipped?.(below, problem)
-      if (type === 'directory') yield* this.#inside(root, `${below}/`, onSkipped)
+  async *#inside(root: string, directory: Below, onSkipped?: OnSkipped): AsyncGenerator<Below, void, void> {
+    for await (const [name, { type, mode }] of this.#entries(`${root}/${directory.name}`)) {
+      const isOpen = directory.isOpen && type !== 'link' && (mode & OTHERS_READ) !== 0
+      const below = { name: posix.join(directory.name, name), isDirectory: type === 'directory', isOpen }
+      const problem = type === 'link' ? await this.#checkLink(`${root}/${below.name}`) : undefined
+      if (problem === undefined) yield below
+      else onSkipped?.(below.name, problem)
+      if (below.isDirectory) yield* this.#inside(root, below, onSkipped)
     }
   }
 

@@ -37,7 +37,9 @@ export async function publish(volume: VolumeSession, writer: FileWriter, publish
     // Remove anything left over from a crash.
     await removeAll(volume, temporaryPath)
     const replaced = before ? directory : await movedAway(volume, attempts)
-    await makeDirectory(volume, temporaryPath, replaced === undefined ? undefined : await lookup(volume, replaced))
+    const old = replaced === undefined ? undefined : await lookup(volume, replaced)
+    const access = old && { mode: old.mode | 0o700, like: modelOf(old, volume.name) ?? { volume: volume.name } }
+    await makeDirectory(volume, temporaryPath, access)
     await write(volume, writer, { ...publishing, directory: temporaryPath })
     await swapIn(volume, temporaryPath, publishing)
   } catch (thrown) {
@@ -80,13 +82,15 @@ async function movedAway(volume: VolumeSession, attempts: readonly string[]): Pr
 async function write(volume: VolumeSession, writer: FileWriter, publishing: Publishing): Promise<void> {
   const { directory, by, turn, files, signal } = publishing
   const made = new Set<string>()
-  for await (const { name, mode, bytes } of files) {
+  for await (const { name, mode, directoryModes, bytes } of files) {
     signal.throwIfAborted()
-    const path = posix.join(directory, name)
-    const parent = posix.dirname(path)
-    if (parent !== directory && !made.has(parent)) await makeDirectories(volume, parent)
-    made.add(parent)
-    await writer.write(volume, path, bytes, { mode, signal })
+    let parent = directory
+    for (const [depth, step] of name.split('/').slice(0, -1).entries()) {
+      parent = posix.join(parent, step)
+      if (!made.has(parent)) await makeDirectory(volume, parent, { mode: directoryModes?.[depth] ?? 0o755 })
+      made.add(parent)
+    }
+    await writer.write(volume, posix.join(directory, name), bytes, { mode, signal })
   }
   const mark = new TextEncoder().encode(`${turn} ${by}`)
   await volume.execute('entry', {
@@ -156,9 +160,12 @@ export async function makeDirectories(volume: VolumeSession, path: string): Prom
   await makeDirectory(volume, path)
 }
 
-/** Creates a directory with the permissions of any that it will replace, unless another publisher has just done so. */
-async function makeDirectory(volume: VolumeSession, path: string, old?: Entry): Promise<void> {
-  const access = old && { mode: old.mode | 0o700, like: modelOf(old, volume.name) ?? { volume: volume.name } }
+/** Creates a directory, unless another publisher has just done so. */
+async function makeDirectory(
+  volume: VolumeSession,
+  path: string,
+  access?: { readonly mode: number; readonly like?: NonNullable<ReturnType<typeof modelOf>> },
+): Promise<void> {
   await volume
     .execute('entry', { type: 'make-directory', place: { path }, mode: 0o755, ...access })
     .catch((thrown: unknown) => {

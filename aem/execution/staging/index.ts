@@ -9,7 +9,7 @@ export {
   type FetchInput,
   type SandboxSource,
 } from './inputs.ts'
-export { listOutputs, openFile, openOutput, OUTPUT_FILES_MAX } from './outputs.ts'
+export { copiedModes, listOutputs, openFile, openOutput, OUTPUT_FILES_MAX } from './outputs.ts'
 export { Patterns, patternsFault } from './patterns.ts'
 export { openVolumeFor } from './volume-inputs.ts'
 export { accessTo, connectTo, type SecretValues } from './servers.ts'

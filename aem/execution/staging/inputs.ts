@@ -52,7 +52,7 @@ export class Staging implements Waiter {
     if (!isSafeName(name)) throw refused({ name }, 'the name is invalid or leads out of the sandbox')
     const path = join(this.#sandbox, name)
     if (this.#folderBytes !== undefined) this.#clearPath(name)
-    await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+    await mkdir(dirname(path), { recursive: true })
     this.#last = { file: name, fetchedCount: (this.#last?.fetchedCount ?? -1) + 1 }
     return path
   }

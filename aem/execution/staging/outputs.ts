@@ -106,6 +106,22 @@ export async function openFile(sandbox: string, name: string): Promise<FileHandl
 }
 
 /**
+ * Returns the modes for a copy of an output and of the directories in its name. Not every destination has directory
+ * modes, so the file also loses the rights of those who cannot enter them.
+ */
+export async function copiedModes(
+  sandbox: string,
+  name: string,
+  handle: FileHandle,
+): Promise<{ readonly mode: number; readonly directoryModes: number[] }> {
+  const steps = name.split('/').slice(0, -1)
+  const directories = await Promise.all(steps.map((_, depth) => stat(join(sandbox, ...steps.slice(0, depth + 1)))))
+  const directoryModes = directories.map(({ mode }) => (mode & 0o755) | 0o700)
+  const entering = directoryModes.reduce((bits, mode) => bits & mode, 0o111)
+  return { mode: ((await handle.stat()).mode & 0o755 & (entering * 7)) | 0o600, directoryModes }
+}
+
+/**
  * Checks that the open file is the resolved one. A running unit could have swapped in a link to a file that only the
  * daemon may read. Without /proc, units run as the daemon's user anyway.
  */

@@ -1,4 +1,4 @@
-import { mkdir } from 'node:fs/promises'
+import { chmod, mkdir } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HttpResponse } from '../../../lib/http/index.ts'
 import type { BorrowedVolume, GridFiles } from '../../../overlay/contract/index.ts'
@@ -61,20 +61,22 @@ export async function fetchTree(volume: Tree, path: string, { remote, preparePat
   const found = await listPatiently(remote.url, () => allBelow(volume, path), signal)
   const isFile = found.length === 1 && found[0]!.name === ''
   if (!isFile && remote.sha256 !== undefined) throw failed(remote.url, 'a SHA-256 was given, but it is a directory')
-  if (!isFile) await mkdir(await preparePath(remote.name), { recursive: true, mode: 0o700 })
+  if (!isFile) await mkdir(await preparePath(remote.name), { recursive: true })
   const ended = new AbortController()
   const both = AbortSignal.any([signal, ended.signal])
   const left = found.values()
   const fetchNext = async (): Promise<void> => {
-    for (const { name: below, isDirectory } of left) {
+    for (const { name: below, isDirectory, isOpen } of left) {
       const location = await preparePath(within(remote.name, below))
-      if (isDirectory) await mkdir(location, { recursive: true, mode: 0o700 })
+      if (isDirectory) await mkdir(location, { recursive: true })
       else
         await downloadFrom(
           sourceOf(volume, within(path, below), { ...remote, url: within(remote.url, below) }),
           location,
           both,
         )
+      // Inputs start out private, and a copy of one would pass that on to an output.
+      if (isOpen && !isDirectory) await chmod(location, 0o755)
     }
   }
   try {
@@ -92,6 +94,7 @@ function within(path: string, below: string): string {
 interface Listed {
   readonly name: string
   readonly isDirectory: boolean
+  readonly isOpen?: boolean
 }
 
 /** Lists a tree, in which a link stands for what it leads to. Throws if it leads nowhere. */
@@ -108,10 +111,10 @@ async function allBelow(volume: Tree, root: string): Promise<Listed[]> {
       requireRoom()
       links.push({ name: nameOf(below), reason, depth: depth + 1 })
     }
-    for await (const { name, isDirectory } of volume.below(within(root, directory), onLink)) {
+    for await (const { name, isDirectory, isOpen = false } of volume.below(within(root, directory), onLink)) {
       if (name === '' && depth > 0) throw new RoostError('ENOENT', 'it is not a directory')
       requireRoom()
-      found.push({ name: nameOf(name), isDirectory })
+      found.push({ name: nameOf(name), isDirectory, isOpen })
     }
   }
   await visit('', 0)

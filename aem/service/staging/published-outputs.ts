@@ -3,6 +3,7 @@ import type { PublishedFile } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { missingOutputs, missingOutputsText } from '../../data/disk/index.ts'
 import {
+  copiedModes,
   transferLimitsOf,
   openVolumeFor,
   listOutputs,
@@ -90,8 +91,8 @@ async function* filesIn(sandbox: string, order: UnitOrder, stderr: string): Asyn
   for (const { name } of await listChecked(sandbox, order, stderr)) {
     const handle = await openOutput(sandbox, order.outputs, name)
     try {
-      const { mode } = await handle.stat()
-      yield { name, mode: (mode & 0o100) === 0 ? 0o644 : 0o755, bytes: handle.createReadStream({ autoClose: false }) }
+      const modes = await copiedModes(sandbox, name, handle)
+      yield { name, ...modes, bytes: handle.createReadStream({ autoClose: false }) }
     } finally {
       await handle.close()
     }

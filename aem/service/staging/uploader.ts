@@ -4,6 +4,7 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import {
   accessTo,
   connectTo,
+  copiedModes,
   openFile,
   openVolumeFor,
   type SecretValues,
@@ -58,8 +59,8 @@ export class Uploader {
       if (!handle) return false
       const bytes = handle.createReadStream({ autoClose: false })
       try {
-        const { mode, size } = await handle.stat()
-        await this.#write(url, { bytes, sizeBytes: size, mode: (mode & 0o100) === 0 ? 0o644 : 0o755, signal })
+        const { mode } = await copiedModes(sandbox, name, handle)
+        await this.#write(url, { bytes, sizeBytes: (await handle.stat()).size, mode, signal })
         return true
       } catch (cause) {
         const { code, message } = asRoostError(cause)

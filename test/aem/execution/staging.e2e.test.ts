@@ -42,6 +42,17 @@ test('odd names survive stage.in, stage.to, stage.from and roost get, for small 
   }
 })
 
+test('what is private in a job, or in the volume that it came from, is private in its outputs', async () => {
+  const run = 'umask 022; mkdir d; mkdir -m 700 p; touch d/open d/key p/f; chmod 600 d/key'
+  await runJob({ run, stage: { out: ['d', 'p'], to: 'home:/modes', upload: { 'd/key': 'home:/key' } } })
+  const from = { in: 'home:/modes' }
+  await runJob({ run: 'umask 022; cp -r in out', stage: { from, out: ['out'], to: 'home:/copied' } })
+  const modes = { 'modes/d/open': 0o644, 'modes/d/key': 0o600, 'modes/p': 0o700, 'modes/p/f': 0o600, key: 0o600 }
+  const copied = { 'copied/out/d/open': 0o755, 'copied/out/d/key': 0o700, 'copied/out/p/f': 0o700 }
+  for (const [path, mode] of Object.entries({ ...modes, ...copied }))
+    expect(await here.json('fs', 'stat', `home:/${path}`), path).toMatchObject({ mode })
+})
+
 test('a name that is not UTF-8 fails stage.to and roost get, which still fetches the other files', async () => {
   const run = String.raw`echo fine >good; touch "$(printf 'caf\351')"`
   const id = await runJob({ run, stage: { out: ['*'], to: 'home:/latin' } }, 73)
