@@ -51,9 +51,8 @@ export async function conflicts(
   for (const one of chosen) {
     await grid.send(one.volume, 'POST', `/volumes/${one.volume}/conflicts/${one.id}`, { keep })
     const loser = { current: one.other, other: one.current, both: undefined }[keep]
-    context.output.line(
-      `resolved ${pathText(one)}${loser ? `; the trash has the version that was ${pathText(one, loser.path)}` : ''}`,
-    )
+    const rest = loser && `; \`roost fs undelete ${pathText(one, loser.path)} --to PATH\` brings back the other version`
+    context.output.line(`resolved ${pathText(one)}${rest ?? ''}`)
   }
   context.output.document({ keep, resolved: chosen })
 }

@@ -97,7 +97,7 @@ export async function purgeTrash(volume: Session, { path, id, remover, isRecursi
 /** Restores a file, or the deleted contents of a directory. Throws `ENOENT` if the trash has nothing that matches. */
 export async function undelete(volume: Session, request: UndeleteRequest): Promise<Undeleted> {
   const { entries, path: top, evictedMs = -Infinity } = await listAll(volume, request.path)
-  const { chosen, isTree } = choose(entries, { ...request, path: top })
+  const { chosen, isTree } = chooseWhole(entries, { ...request, path: top })
   const isOneFile = chosen.length === 0 ? entries.length === 0 : !isTree && chosen[0]?.type === 'file'
   const fromBackup = isOneFile && (await undeleteBackup(volume, { ...request, path: top }, chosen[0]))
   if (fromBackup) return fromBackup
@@ -227,6 +227,16 @@ async function restoreJournals(
     const target = { movesAside: false, ...(path !== entry.path && { to: { path: path + suffix } }) }
     await restore({ volume, top, target, result }, [journal])
   }
+}
+
+/** Like `choose`, but a copy of a removed directory also gets the entries whose paths are in use again. */
+function chooseWhole(entries: readonly TrashEntry[], request: UndeleteRequest): ReturnType<typeof choose> {
+  const choice = choose(entries, request)
+  const own = entries.find(({ path }) => path === request.path)
+  if (request.to === undefined || own?.type !== 'directory' || choice.chosen.some(({ id }) => id > own.id))
+    return choice
+  const then = entries.filter(({ id }) => id <= own.id).map(({ currentType: _currentType, ...entry }) => entry)
+  return choose(then, request)
 }
 
 /** Chooses at most one entry for each path. */

@@ -131,6 +131,16 @@ describe.each([5, 6])('in format %i', (format) => {
     expect(volume.stat('to' in request ? request.to : '/f').sizeBytes).toBe(7)
   })
 
+  test.each([
+    ['mkdir /d; write /d/a /d/a', 'old/a old/b'],
+    ['mkdir /d; write /d/c; sleep 60; rm2 /d/c', 'old/c'],
+  ])('a copy of a removed directory is its whole latest deletion after `%s`', async (script, names) => {
+    const volume = await play(new History(format), `mkdir /d; write /d/a /d/b; rm1 /d/a /d/b /d; ${script}`)
+    expect((await volume.undelete('/d', { to: '/old' })).failures).toEqual([])
+    const found = foundIn(volume, 'true', { path: '/' })
+    expect(found.filter((name) => name.startsWith('old/')).join(' ')).toBe(names)
+  })
+
   test.each(['rm /f /f~', 'write /f; rm /f~', 'write /f', 'write /f~ /f'])(
     'undelete ignores a backup that is older than the last version after `%s`',
     async (script) => {
