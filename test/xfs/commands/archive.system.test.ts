@@ -73,7 +73,7 @@ describe.skipIf(!hasPrograms('tar', 'setfattr', 'setfacl', 'xz', 'bzip2', 'zstd'
 
     test('binary attributes and ACLs survive both directions, and an ACL entry for a stranger is reported', async () => {
       sh(`mkdir -p meta/d; cd meta; touch f; setfattr -n 'user.a=b%' -v 0x00ff0a3d f; setfattr -n user.empty d
-      setfacl -m g::r,m::rw f; setfacl -d -m o::- d; tar --xattrs --acls -cf ../meta.tar .`)
+      setfacl -m g::rx,m::rwx d; setfacl -d -m o::- d; tar --xattrs --acls -cf ../meta.tar .`)
       await unpack('meta.tar', 'meta')
       await pack('meta', 'meta2.tar')
       extracted('meta2.tar', '--xattrs --acls')
@@ -81,7 +81,8 @@ describe.skipIf(!hasPrograms('tar', 'setfattr', 'setfacl', 'xz', 'bzip2', 'zstd'
       expect(metadata('meta2.tar.out')).toBe(metadata('meta'))
       sh('setfacl -m u:daemon:rwx meta/f; tar --acls -cf stranger.tar -C meta f')
       await expect(unpack('stranger.tar', 'meta')).rejects.toThrow('cannot keep ACL entry user:daemon:rwx')
-      expect((await grid.command(1, (context) => show(context, 'v:/meta/f'))).members).toEqual({ group: 4 })
+      // A file has no ACL, so the mask must not become its group's rights.
+      expect(await grid.command(1, (context) => show(context, 'v:/meta/f'))).toMatchObject({ mode: 0o644 })
     })
 
     test('import skips unsafe and unstorable names, and the last of two entries wins', async () => {
