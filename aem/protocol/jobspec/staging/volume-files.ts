@@ -47,7 +47,7 @@ export function readDestination(stage: FieldReader, charsMax: number): string | 
   if (path === undefined || path.split('/').some((part) => part === '..' || part === '.') || /^\/+$/.test(path))
     throw malformedJob(
       ['stage', 'to'],
-      `expected a directory in a volume, such as \`home:/results/{job}\`, or a URL without credentials or a query; ${OTHER_SCHEMES}`,
+      `expected a new directory in a volume, such as \`home:/results/{job}\`, or a URL without credentials or a query; ${OTHER_SCHEMES}`,
     )
   checkPlaceholders(to, ['stage', 'to'])
   return to
