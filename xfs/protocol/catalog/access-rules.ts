@@ -56,9 +56,9 @@ export class AccessRules {
   }
 
   /** Makes the snapshots keep what an entry withholds from its earlier versions, because it is about to lose its name. */
-  remove({ directory, name }: EntryName, number: number): void {
+  remove({ directory, name }: EntryName, number: number, successor?: number): void {
     const { tree, snapshots } = this.#state
-    const [trees, entry] = [snapshots.trees(), tree.inode(number)]
+    const [trees, entry] = [snapshots.trees(tree), tree.inode(number)]
     if (trees.length === 0 || entry.type === 'link') return
     const above = directoriesUpFrom(tree, directory).filter((one) => one !== ROOT)
     const limitBelow = (kept: readonly number[]): Placed => ({
@@ -70,6 +70,13 @@ export class AccessRules {
     const mayUse = (member: number): boolean => rights.every((right) => reaches(tree, whole, member, right))
     if ([...membersIn(tree, [whole])].every(mayUse)) return
     const { path } = locate(tree, { directory, name }).location
+    // An entry that takes over a name guards its earlier versions, which can then open again with it.
+    const staysGuarded = (one: EntryName): boolean => {
+      const heir = one.name === name ? successor : tree.entry(directory, one.name)
+      if (one.directory !== directory || heir === undefined) return false
+      const { type, owner, mode } = tree.inode(heir)
+      return type === 'file' && owner === entry.owner && (mode & ~entry.mode & 0o077) === 0
+    }
     for (const past of trees) {
       const inPlace = past.entry(directory, name)
       for (const version of new Set([number, inPlace ?? past.at(path) ?? number])) {
@@ -77,6 +84,8 @@ export class AccessRules {
         // The directories that were above it then go on guarding it, and each is dealt with when it is removed.
         const limit = limitBelow(version === inPlace ? directoriesUpFrom(past, directory) : [])
         const inode = past.inode(version)
+        const names = inode.linksCount > 1 && inode.type === 'file' ? past.namesOf(version) : [{ directory, name }]
+        if (version === inPlace && names.every(staysGuarded)) continue
         const then = { directories: [], entry: version === inPlace ? tree.shared(inode, [directory]) : inode }
         const mode = narrowedMode(tree, then, [limit], entry.type === 'directory')
         if (mode !== inode.mode) past.setInode(version, { ...inode, mode })

@@ -53,9 +53,9 @@ export class Snapshots {
       if (key < snapshotKey(index)) yield { ...snapshot, tree: this.#treeOf(key, snapshot.name) }
   }
 
-  /** Returns the trees of all snapshots. */
-  trees(): Tree[] {
-    return Array.from(this.#rows.snapshots.entriesFrom(''), ([key, { name }]) => this.#treeOf(key, name))
+  /** Returns the trees of all snapshots, as members see them. */
+  trees(live: Tree): Tree[] {
+    return Array.from(this.#rows.snapshots.entriesFrom(''), ([key, { name }]) => this.#treeOf(key, name, live))
   }
 
   /** Reports whether the schedule's period at this Unix time lacks a snapshot, and the tree has changed since the last. */

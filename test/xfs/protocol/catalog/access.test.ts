@@ -230,6 +230,21 @@ describe('a file', () => {
   })
 
   test.each([
+    [0o600, true],
+    [0o640, false],
+  ])('opens again in snapshots only with a successor that was as private: mode %i', (mode, expected) => {
+    const fixture = volume()
+    fixture.write('/lab/f', 2)
+    fixture.execute({ type: 'make-snapshot', name: 's' })
+    fixture.execute({ type: 'set', ...place('/lab/f'), mode: 0o600 })
+    fixture.execute({ type: 'set', ...place('/open/f'), mode })
+    fixture.execute(pair('rename', '/open/f', '/lab/f'))
+    expect(isOpen(fixture, '/.snap/s/lab/f')).toBe(false)
+    fixture.execute({ type: 'set', ...place('/lab/f'), mode: 0o640 })
+    expect(isOpen(fixture, '/.snap/s/lab/f')).toBe(expected)
+  })
+
+  test.each([
     [0o700, false],
     [0o750, true],
   ])('is as open in snapshots as its directory was when that was removed: mode %i', (mode, expected) => {

@@ -162,7 +162,7 @@ export function unlink(
   const isMapKept = reason !== 'expired' && state.trash.keep(number, reason, atMs, { directory, name }, cause)
   if (reason !== 'overwritten') state.changes.record('remove', { directory, name }, number, atMs)
   state.retention.setEnd(resolved, undefined)
-  state.access.remove({ directory, name }, number)
+  state.access.remove({ directory, name }, number, cause.successor)
   state.tree.detach(directory, name, atMs)
   const inode = state.tree.inode(number)
   if (inode.type !== 'directory' && inode.linksCount > 1) {
