@@ -41,6 +41,8 @@ function stored(output: unknown, isLate: boolean): object {
   return JSON.parse(JSON.stringify(output), (key, value) => {
     if (NOT_STORED.has(key) || (isLate && EXPIRING.has(key))) return undefined
     if (key === 'events') return value.filter((event) => !isLoggedByRestart(event))
+    // Replicas are listed in the order of the group's configuration, which is not stable across a restart.
+    if (key === 'ledger') return { ...value, replicas: value.replicas.toSorted((a, b) => a.id.localeCompare(b.id)) }
     // A new controller explains the wait in its own words.
     return ['queued', 'waiting'].includes(value?.state) ? { ...value, reason: undefined } : value
   })
