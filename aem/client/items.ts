@@ -74,12 +74,16 @@ export async function expandItems(raw: JobFields, directory: string, known?: Ite
 }
 
 /** Returns the text by which each item is shown, such as `rate=0.1 seed=7` for a row. */
-export function itemLabels(items: readonly string[], { columns, commands }: Each = {}): readonly string[] {
+export function itemLabels(
+  items: readonly string[],
+  { columns, commands }: Each = {},
+  charsMax = LABEL_CHARS_MAX,
+): readonly string[] {
   if (!columns && commands === undefined) return items
   return items.map((item) => {
     const words = cellsOf(item, columns).map((cell, at) => (columns ? `${columns[at]}=${cell}` : cell))
     const label = words.join(' ').replaceAll(/\s+/g, ' ')
-    return label.length > LABEL_CHARS_MAX ? `${label.slice(0, LABEL_CHARS_MAX - 3)}...` : label
+    return label.length > charsMax ? `${label.slice(0, charsMax - 3)}...` : label
   })
 }
 

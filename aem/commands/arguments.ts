@@ -47,3 +47,7 @@ export function withJobFilters(command: Command): Command {
     .option('--label <name=value>', 'filter by label (repeatable)', collect)
     .option('--since <time>', 'select jobs submitted since this time, for example 2h or 2026-11-22T08:00')
 }
+
+/** The options of the commands that print an array's output. GNU parallel has the same. */
+export const TAG = ['--tag', "prefix each line of an array's output with its item and a tab"] as const
+export const KEEP_ORDER = ['-k, --keep-order', "print an array's output in the order of its items"] as const

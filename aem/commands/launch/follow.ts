@@ -4,7 +4,15 @@ import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { elementCountOf, readDescription, type JobDescription } from '../../protocol/index.ts'
 import { sendJobAction, shortId } from '../../client/index.ts'
 import { prepareAttachment } from '../interactive/index.ts'
-import { awaitBackups, bringBack, warnOfLikelyCauses, watchJob } from '../results/index.ts'
+import {
+  awaitBackups,
+  bringBack,
+  checkSweepOptions,
+  sweepOutputOf,
+  type SweepOptions,
+  warnOfLikelyCauses,
+  watchJob,
+} from '../results/index.ts'
 import type { ItemProgress } from './item-progress.ts'
 import { submitPlan, type Plan } from './plan.ts'
 
@@ -17,13 +25,10 @@ const NEVER = new AbortController().signal
  * Submits a job, streams its output and exits with its status. The first Ctrl-C cancels the job and waits for it to
  * end; the second exits at once. The job is also cancelled if nothing reads its output any more.
  */
-export async function runInForeground(
-  context: CommandContext,
-  plan: Plan,
-  options: { readonly label?: true },
-): Promise<void> {
+export async function runInForeground(context: CommandContext, plan: Plan, options: SweepOptions): Promise<void> {
   const description = readDescription(plan.raw)
   const { interactive, array, nodes, stage } = description
+  checkSweepOptions(options, array !== undefined)
   const attachment = interactive && (await prepareAttachment(context, interactive, plan.page))
   using streams = new OutputGuard()
   const { id, leftOut } = await submitPlan(context, plan)
@@ -42,7 +47,8 @@ export async function runInForeground(
   const isWorkedIn = interactive !== undefined && (interactive.terminal || interactive.ports.length > 0)
   const isShared = ((nodes > 1 && !description.tasks) || array !== undefined) && !interactive?.terminal
   const ended = await watchJob(watching, id, {
-    label: options.label === true || (process.stdout.isTTY === true && isShared),
+    ...(await sweepOutputOf(context, id, options)),
+    label: options.label === true || (process.stdout.isTTY === true && isShared && !options.tag),
     isShared,
     items: plan.items,
     signal: leaving.signal,
@@ -82,6 +88,14 @@ export async function runInForeground(
   if (readError) context.output.progress(`${readError.message}; ${readError.hint}`, 'warning')
   const isIncomplete = back?.isComplete === false || readError !== undefined || attachment?.hasLostInput === true
   context.exit(streams.statusFor(ended) ?? (exitCode || Number(isIncomplete)))
+}
+
+/** Throws `USAGE` for options about output that the command will not print. */
+export function refuseDetachedSweep({ detach, tag, keepOrder }: SweepOptions & { readonly detach?: true }): void {
+  if (detach && (tag || keepOrder))
+    throw new RoostError('USAGE', '--detach cannot be combined with --tag or --keep-order', {
+      hint: 'give those to `roost logs`',
+    })
 }
 
 async function progressOf(

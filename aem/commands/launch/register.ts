@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { CommandContext, ConsoleAction } from '../../../overlay/contract/index.ts'
-import { collect, examples, JOB } from '../arguments.ts'
+import { collect, examples, JOB, KEEP_ORDER, TAG } from '../arguments.ts'
 import { addJobOptions } from '../job-options.ts'
 import { guardCommandWords, passArgumentsThrough, requireQuotedPattern } from './operands.ts'
 import type { RerunOptions } from './rerun.ts'
@@ -113,6 +113,8 @@ export function registerRun(program: Command, context: CommandContext): void {
     .option(...GRIDS)
     .option('--open', "open the job's web server, such as JupyterLab, in your browser")
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
+    .option(...TAG)
+    .option(...KEEP_ORDER)
     .action(async (words: string[], options: RunOptions, command: Command) => {
       const { commands, each, eachLine, eachRow } = options
       if (commands === undefined && words.length === 0) command.error("missing required argument 'command'")
@@ -138,6 +140,8 @@ function registerRerun(program: Command, context: CommandContext): void {
     .option('--no-deps', 'do not wait for the jobs that it depends on')
     .option('-d, --detach', "print the new job's id instead of waiting for it")
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
+    .option(...TAG)
+    .option(...KEEP_ORDER)
     .action(async (job: string, options: RerunOptions) => (await import('./rerun.ts')).rerun(context, job, options))
   addJobOptions(rerun, 'Arrays')
 }

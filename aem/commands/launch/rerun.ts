@@ -29,12 +29,12 @@ import { forViewing } from '../arguments.ts'
 import { recallExported } from '../exported-variables.ts'
 import { learnRerunsOf, withRunLabels } from '../grid-runs.ts'
 import { jobFieldsOf, type JobOptions } from '../job-options.ts'
-import { withEarlierResults, withStartLabel } from '../results/index.ts'
+import { withEarlierResults, withStartLabel, type SweepOptions } from '../results/index.ts'
 import { rerunsOf } from '../runs.ts'
 import { isStillStopping, waitUntilStopped } from './cancelled-run.ts'
 import { withContinuation } from './continuation.ts'
 import { modifiedMsOf, planFile } from './file-plans.ts'
-import { runInForeground } from './follow.ts'
+import { refuseDetachedSweep, runInForeground } from './follow.ts'
 import { fetchPastJob, type PastJob } from './past-job.ts'
 import { checked, recipeOf, submitDetached, variablesDigestOf, wasSignedHere, type Plan, type Recipe } from './plan.ts'
 import { partToRepeat } from './repeated-part.ts'
@@ -42,12 +42,11 @@ import { dependenciesFor, linkedFilesFor, withoutResults, withoutStaleResults } 
 import { planCommand } from './run.ts'
 import { withLogins } from './staging-options.ts'
 
-export interface RerunOptions extends JobOptions {
+export interface RerunOptions extends JobOptions, SweepOptions {
   readonly failed?: true
   readonly same?: true
   readonly confirm?: true
   readonly detach?: true
-  readonly label?: true
   /** `false` if `--no-deps` is given. */
   readonly deps?: boolean
 }
@@ -63,6 +62,7 @@ const DROPPED_FIELDS: ReadonlySet<string> = new Set(['after', 'after-mode', 'beg
 export async function rerun(context: CommandContext, name: string, options: RerunOptions): Promise<void> {
   const { confirm, detach } = options
   const { output } = context
+  refuseDetachedSweep(options)
   const viewing = await forViewing(context, 'using')
   let past = await fetchPastJob(viewing, name)
   if (detach && past.description.interactive) throw new RoostError('USAGE', 'an interactive job cannot be detached')
@@ -96,7 +96,17 @@ export async function planRerun(
   past: PastJob,
   options: RerunOptions,
 ): Promise<PlannedRerun | string> {
-  const { failed = false, same, confirm: _confirm, detach: _detach, label: _label, deps = true, ...overrides } = options
+  const {
+    failed = false,
+    same,
+    confirm: _confirm,
+    detach: _detach,
+    label: _label,
+    tag: _tag,
+    keepOrder: _keepOrder,
+    deps = true,
+    ...overrides
+  } = options
   const { after = [], stage } = past.description
   const sources = (stage.from ?? []).flatMap(({ url }) => sandboxFileOf(url) ?? [])
   await learnRerunsOf(context, [

@@ -6,14 +6,13 @@ import { mergeFields, type JobFields } from '../../protocol/index.ts'
 import { estimateJob, expandItems, findJob, mapForSite, type ItemList } from '../../client/index.ts'
 import { loadWebApp } from '../interactive/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
-import { withEarlierResults } from '../results/index.ts'
-import { runInForeground } from './follow.ts'
+import { withEarlierResults, type SweepOptions } from '../results/index.ts'
+import { refuseDetachedSweep, runInForeground } from './follow.ts'
 import { checked, submitDetached, type Plan } from './plan.ts'
 import { programNameOf } from './program-name.ts'
 import { withImpliedFolder } from './implied-folder.ts'
 
-export interface RunOptions extends JobOptions {
-  readonly label?: true
+export interface RunOptions extends JobOptions, SweepOptions {
   readonly detach?: true
   readonly key?: string
   readonly after?: readonly string[]
@@ -40,6 +39,7 @@ export async function run(home: CommandContext, words: readonly string[], option
     throw new RoostError('USAGE', '--detach cannot be combined with -i, -t, --port, --open or --label', {
       hint: 'leave those out, and reach the job later with `roost exec` or `roost logs`',
     })
+  refuseDetachedSweep(options)
   if (options.key !== undefined && (options.interactive || options.tty || options.port || options.open))
     throw new RoostError('USAGE', '--key cannot be combined with -i, -t, --port or --open', {
       hint: 'leave it out, because a repeat could not take over the connections of the first command',

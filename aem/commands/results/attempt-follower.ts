@@ -10,7 +10,7 @@ export interface FollowedAttempts {
   /** The id of the job or of the array element. */
   readonly id: string
   readonly element: number | undefined
-  readonly format: Pick<WriterOptions, 'name' | 'label' | 'record' | 'shared'>
+  readonly format: Pick<WriterOptions, 'name' | 'label' | 'tag' | 'record' | 'shared'>
   /** Whether stdout must end up with one complete output. A person at a terminal sees every attempt instead. */
   readonly isSingle: boolean
   /** Nothing is printed before this resolves. */

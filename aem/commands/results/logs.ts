@@ -12,15 +12,15 @@ import {
 } from '../../protocol/index.ts'
 import { findJob, placedOf, shortId, showJob, unitName, unitOutput, type UnitName } from '../../client/index.ts'
 import { OutputWriter } from './output-writer.ts'
+import { sweepOutputOf, type SweepOptions, type SweepOutput } from './sweep-output.ts'
 import { sharesOutput, watchJob } from './watch.ts'
 import type { Job, ResultPlan } from '../../service/index.ts'
 import { findPlan, missingUnitsError } from './plan.ts'
 
-export interface LogsOptions {
+export interface LogsOptions extends SweepOptions {
   readonly follow?: true
   readonly unit?: number
   readonly attempt?: number
-  readonly label?: true
   /** Leaves out what only helps a person: automatic labels, and notes about units that have not started. */
   readonly isForProgram?: true
 }
@@ -36,7 +36,7 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     const plan = await findPlan(context, name, attempt).catch(async () => {
       throw (await missingElementError(context, name, thrown)) ?? thrown
     })
-    await printPlan(context, plan, options)
+    await printPlan(context, plan, options, await sweepOutputOf(context, plan.id, options))
   })
   if (!job) return
   const isOwn = async (): Promise<boolean> => (await showJob(context, job.id)).description !== undefined
@@ -47,8 +47,10 @@ export async function logs(context: CommandContext, name: string, options: LogsO
     throw new RoostError('UNIT_NOT_FOUND', `job ${job.id} has no unit ${unit} (it has ${job.units.length})`)
   const isSeveral = (job.array !== undefined || job.units.length > 1) && unit === undefined
   const label = isLabelled(options, isSeveral)
+  const sweep = await sweepOutputOf(context, job.id, options)
   if (options.follow && !(job.isStale && isFinal(job.state))) {
     const { readError } = await watchJob(context, job.id, {
+      ...sweep,
       label,
       isShared: sharesOutput(job, unit),
       isTerminal: process.stdout.isTTY,
@@ -62,7 +64,7 @@ export async function logs(context: CommandContext, name: string, options: LogsO
   }
   // A large array may have been cancelled early, so do not ask about each of its elements.
   if ((job.array?.count ?? 0) > LISTED_COUNT_MAX)
-    return printPlan(context, await findPlan(context, job.id, attempt), options)
+    return printPlan(context, await findPlan(context, job.id, attempt), options, sweep)
   if (attempt === undefined && !options.isForProgram && job.attempt > 1 && job.checkpoints?.kept.length)
     context.output.progress(
       `this is only attempt ${job.attempt}; \`roost logs -f ${job.id}\` includes the attempts that it continues`,
@@ -84,17 +86,19 @@ export async function logs(context: CommandContext, name: string, options: LogsO
       if (isWaiting)
         context.output.progress(`unit ${unitName(index, element)} has not started: ${inLocalTime(reason)}`, 'warning')
       else
-        await printUnit(context, { id: placed.id, index, attempt }, { element, label }).catch(
-          async (thrown: unknown) => {
-            // One unreachable node must not hide the output of the other units.
-            if (!isSeveral) throw thrown
-            const error = asRoostError(thrown)
-            if (error.code === 'DENIED' && !(await isOwn())) throw thrown
-            context.output.progress(`unit ${unitName(index, element)}: ${error.message}`, 'warning')
-            // A unit that never ran in this attempt has no output to miss.
-            if (error.code !== 'RECORD_NOT_FOUND') failures.push(error)
-          },
-        )
+        await printUnit(
+          context,
+          { id: placed.id, index, attempt },
+          { element, label, tag: sweep.tagOf?.(element) },
+        ).catch(async (thrown: unknown) => {
+          // One unreachable node must not hide the output of the other units.
+          if (!isSeveral) throw thrown
+          const error = asRoostError(thrown)
+          if (error.code === 'DENIED' && !(await isOwn())) throw thrown
+          context.output.progress(`unit ${unitName(index, element)}: ${error.message}`, 'warning')
+          // A unit that never ran in this attempt has no output to miss.
+          if (error.code !== 'RECORD_NOT_FOUND') failures.push(error)
+        })
     }
   const [failure] = failures
   if (failure)
@@ -133,24 +137,32 @@ async function missingElementError(
 }
 
 /** Prints the units that have started, or what remains of a job whose log was lost with its submit node. */
-async function printPlan(context: CommandContext, plan: ResultPlan, options: LogsOptions): Promise<void> {
+async function printPlan(
+  context: CommandContext,
+  plan: ResultPlan,
+  options: LogsOptions,
+  { tagOf }: SweepOutput,
+): Promise<void> {
   const units = plan.units.filter(({ index }) => index === (options.unit ?? index))
   const label = isLabelled(options, units.length > 1)
   let failure: unknown = missingUnitsError(plan)
   for (const { unitId, node, element } of units) {
     const { jobId: id, ...unit } = parseUnitId(unitId)!
-    await printUnit(context, { id, node, ...unit }, { element, label }).catch((thrown: unknown) => (failure ??= thrown))
+    await printUnit(context, { id, node, ...unit }, { element, label, tag: tagOf?.(element) }).catch(
+      (thrown: unknown) => (failure ??= thrown),
+    )
   }
   if (failure) throw failure
 }
 
-function isLabelled({ label, isForProgram }: LogsOptions, isSeveral: boolean): boolean {
-  return label === true || (isSeveral && !isForProgram && process.stdout.isTTY === true)
+function isLabelled({ label, tag, isForProgram }: LogsOptions, isSeveral: boolean): boolean {
+  return label === true || (isSeveral && !tag && !isForProgram && process.stdout.isTTY === true)
 }
 
 interface PrintOptions {
   readonly element: number | undefined
   readonly label: boolean
+  readonly tag: string | undefined
 }
 
 async function printUnit(context: CommandContext, unit: UnitName, shown: PrintOptions): Promise<void> {

@@ -13,6 +13,8 @@ export interface WriterOptions {
   readonly name?: string | undefined
   /** Prefixes each line with `[name] `. */
   readonly label: boolean
+  /** Prefixes each line with this and a tab instead. Long lines stay whole, so no other unit may print meanwhile. */
+  readonly tag?: string | undefined
   /** Keeps lines without a prefix whole. Set it if other units print at the same time. */
   readonly shared?: Readonly<Record<OutputStream, SharedStream>> | undefined
   /** With `--json`, prints each chunk as a record: `{ element, unit, stream, offset, base64 }`. */
@@ -21,7 +23,7 @@ export interface WriterOptions {
   readonly author?: object
 }
 
-/** Longer lines are split, and each part gets its own prefix. */
+/** Longer lines are printed in parts. With a label, each part is a line of its own. */
 const LINE_BYTES_MAX = 64 * 1024
 const NEWLINE = 0x0a
 
@@ -33,13 +35,15 @@ export class OutputWriter {
   readonly #shared: SharedStream | undefined
   #rest: Uint8Array = new Uint8Array(0)
   #offset = 0
+  #isMidLine = false
 
   constructor(output: Output, options: WriterOptions) {
     this.#output = output
     this.#options = options
     this.#shared = options.shared?.[options.stream]
-    this.#label = new TextEncoder().encode(
-      `[${printableLine(options.name ?? unitName(options.unit, options.element))}] `,
+    const { tag, name = unitName(options.unit, options.element) } = options
+    this.#label = Buffer.from(
+      tag === undefined ? `[${printableLine(name)}] ` : `${printableLine(tag.replaceAll('\t', ' '))}\t`,
     )
   }
 
@@ -56,7 +60,7 @@ export class OutputWriter {
   async write(bytes: Uint8Array): Promise<void> {
     this.#record(bytes)
     if (this.#shared) return this.#shared.write(this, bytes, this.#options.author)
-    if (!this.#options.label) {
+    if (!this.#options.label && this.#options.tag === undefined) {
       this.#output.write(this.#options.stream, bytes, this.#options.author)
       return
     }
@@ -66,7 +70,8 @@ export class OutputWriter {
       rest = rest.subarray(end + 1)
     }
     while (rest.length > LINE_BYTES_MAX) {
-      this.#line(Buffer.concat([rest.subarray(0, LINE_BYTES_MAX), Uint8Array.of(NEWLINE)]))
+      const part = rest.subarray(0, LINE_BYTES_MAX)
+      this.#line(this.#options.tag === undefined ? Buffer.concat([part, Uint8Array.of(NEWLINE)]) : part)
       rest = rest.subarray(LINE_BYTES_MAX)
     }
     this.#rest = rest
@@ -99,6 +104,8 @@ export class OutputWriter {
   }
 
   #line(line: Uint8Array): void {
-    this.#output.write(this.#options.stream, Buffer.concat([this.#label, line]), this.#options.author)
+    const bytes = this.#isMidLine ? line : Buffer.concat([this.#label, line])
+    this.#isMidLine = line.at(-1) !== NEWLINE
+    this.#output.write(this.#options.stream, bytes, this.#options.author)
   }
 }

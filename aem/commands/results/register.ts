@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { CommandContext, ConsoleAction } from '../../../overlay/contract/index.ts'
-import { examples, forViewing, JOB, wholeNumber } from '../arguments.ts'
+import { examples, forViewing, JOB, KEEP_ORDER, TAG, wholeNumber } from '../arguments.ts'
 import type { GetOptions } from './get.ts'
 import type { LogsOptions } from './logs.ts'
 
@@ -15,6 +15,8 @@ export function registerResults(program: Command, context: CommandContext): void
     .option('--unit <index>', 'show only this unit', wholeNumber)
     .option('--attempt <number>', 'show an earlier attempt', wholeNumber)
     .option('--label', 'prefix each line with its unit')
+    .option(...TAG)
+    .option(...KEEP_ORDER)
     .action(async (job: string, options: LogsOptions) =>
       (await import('./logs.ts')).logs(await forViewing(context), job, options),
     )

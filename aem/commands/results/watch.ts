@@ -1,4 +1,4 @@
-import { RoostError, Semaphore } from '../../../overlay/index.ts'
+import { asRoostError, RoostError, Semaphore } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
 import {
@@ -12,11 +12,13 @@ import {
 import { jobEvents, readingHeaders, reportInterruptions, showJob, unitName } from '../../client/index.ts'
 import type { Job } from '../../service/index.ts'
 import { AttemptFollower } from './attempt-follower.ts'
+import { elementsInOrder } from './element-order.ts'
 import { SetupProgress } from './setup-progress.ts'
 import { SharedStream } from './shared-stream.ts'
+import type { SweepOutput } from './sweep-output.ts'
 import type { FollowedJob, UnitFollower } from './unit-follower.ts'
 
-export interface WatchOptions {
+export interface WatchOptions extends SweepOutput {
   readonly label: boolean
   /** Whether several units may print at once. If not, output without labels is copied as it arrives. */
   readonly isShared: boolean
@@ -61,8 +63,11 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
       (text) => !text.endsWith(LEFTOVERS_WARNING) && !text.endsWith(STRAY_FILES_WARNING),
     )
     for (const warning of warnings) context.output.progress(warning, 'warning')
-    if (event.type === 'elements') for (const one of event.events) await followers.handleEvent(one.event, one.element)
-    else await followers.handleEvent(event)
+    for (const one of event.type === 'elements' ? event.events : [{ event, element: undefined }]) {
+      const note = noteOn(one.event, one.element)
+      if (note !== undefined) context.output.progress(note)
+      if (!options.order) await followers.handleEvent(one.event, one.element)
+    }
     if (event.number >= (options.lastNumber ?? 0)) followers.start()
     if (event.type !== 'ended') continue
     const readError = await followers.done()
@@ -71,6 +76,22 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
   throw new RoostError('CANCELLED', `stopped waiting before job ${id} ended`, {
     hint: `the job continues; see \`roost show ${id}\``,
   })
+}
+
+/** Describes an event that interrupts the job or one of its elements. */
+function noteOn(event: JobEvent, element: number | undefined): string | undefined {
+  switch (event.type) {
+    case 'retrying':
+      return `retrying after attempt ${event.attempt}${element === undefined ? '' : ` of element ${element}`}: ${inLocalTime(event.reason)}`
+    case 'delayed':
+      return event.silent ? inLocalTime(event.reason) : undefined
+    case 'unit-lost':
+      return `unit ${unitName(event.unit, element)} lost: ${inLocalTime(event.reason)}`
+    case 'unit-found':
+      return `unit ${unitName(event.unit, element)} found: ${inLocalTime(event.reason)}`
+    default:
+      return undefined
+  }
 }
 
 /** Returns whether several units print at once if a job, or only its units with index `unit`, are followed. */
@@ -98,13 +119,15 @@ class UnitFollowers {
   readonly #isGrouped: boolean
   readonly #isSingle: boolean
   readonly #shared: Record<OutputStream, SharedStream> | undefined
+  readonly #printedInOrder: Promise<unknown> | undefined
   #description: Job['description']
 
   constructor(context: CommandContext, id: string, options: WatchOptions) {
     const { output } = context
     this.#id = id
     this.#options = options
-    this.#isGrouped = options.items !== undefined && !options.label
+    const { items, label, tagOf, order } = options
+    this.#isGrouped = (items !== undefined && !label) || tagOf !== undefined || order !== undefined
     this.#isSingle = !output.isDisplay && (!output.json || options.record === true)
     const share = (stream: OutputStream): SharedStream =>
       new SharedStream((bytes, author) => output.write(stream, bytes, author), {
@@ -119,6 +142,11 @@ class UnitFollowers {
       outages: new Map(),
       hasEnded: false,
     }
+    this.#printedInOrder =
+      order &&
+      this.#printInOrder(order).catch((thrown: unknown) => {
+        if (!this.#job.signal.aborted) this.#job.readError ??= asRoostError(thrown)
+      })
   }
 
   /** Lets the units print. */
@@ -128,13 +156,7 @@ class UnitFollowers {
 
   /** Handles an event of the job or of one array element. */
   async handleEvent(event: JobEvent, element?: number): Promise<void> {
-    const { output } = this.#job.context
     if (event.type === 'ended') return element === undefined ? undefined : this.#endElement(element)
-    if (event.type === 'retrying') {
-      const whose = element === undefined ? '' : ` of element ${element}`
-      output.progress(`retrying after attempt ${event.attempt}${whose}: ${inLocalTime(event.reason)}`)
-    }
-    if (event.type === 'delayed' && event.silent) output.progress(inLocalTime(event.reason))
     if (event.type === 'compacted' || (event.type === 'joining' && event.slot !== undefined))
       this.#attemptsOf(element).isService = true
     // The start of a service's copy may no longer be in the log.
@@ -153,10 +175,8 @@ class UnitFollowers {
         unit()?.finish(event)
         return attempts.retire(event)
       case 'unit-lost':
-        output.progress(`unit ${unitName(event.unit, element)} lost: ${inLocalTime(event.reason)}`)
         return unit()?.stop()
       case 'unit-found':
-        output.progress(`unit ${unitName(event.unit, element)} found: ${inLocalTime(event.reason)}`)
         return this.#isGrouped ? undefined : unit()?.follow()
     }
   }
@@ -165,6 +185,7 @@ class UnitFollowers {
   async done(): Promise<RoostError | undefined> {
     this.#job.hasEnded = true
     this.start()
+    await this.#printedInOrder
     await Promise.all([...this.#followed.values()].map(end))
     const { readError: cause } = this.#job
     if (!cause || cause.code === 'RESULTS_UNAVAILABLE' || cause.code === 'OUTPUT_MIXED') return cause
@@ -176,6 +197,18 @@ class UnitFollowers {
 
   [Symbol.dispose](): void {
     this.#closing.abort()
+  }
+
+  /** Prints one element after another. The output of those that end early waits on their nodes. */
+  async #printInOrder(order: Uint32Array): Promise<void> {
+    const { context, signal } = this.#job
+    const follow = (from: number): AsyncIterable<JobEvent> =>
+      jobEvents(context, this.#id, { from, follow: true, signal })
+    for await (const { element, events } of elementsInOrder(follow, order)) {
+      for (const event of events) await this.handleEvent(event, element)
+      const followed = this.#followed.get(element)
+      if (followed) await end(followed)
+    }
   }
 
   #isWanted(index: number): boolean {
@@ -200,12 +233,18 @@ class UnitFollowers {
   #attemptsOf(element: number | undefined): AttemptFollower {
     const known = this.#followed.get(element)
     if (known) return known.attempts
-    const { label, record = false, items } = this.#options
+    const { label, record = false, items, tagOf } = this.#options
     const ended = Promise.withResolvers<void>()
     const attempts = new AttemptFollower(this.#job, {
       id: element === undefined ? this.#id : elementIdOf(this.#id, element),
       element,
-      format: { label, record, shared: this.#shared, name: element === undefined ? undefined : items?.[element - 1] },
+      format: {
+        label,
+        tag: tagOf?.(element),
+        record,
+        shared: this.#shared,
+        name: element === undefined ? undefined : items?.[element - 1],
+      },
       isSingle: this.#isSingle,
       // Output that is printed in one piece can wait until it is known which attempt counts.
       ready: Promise.all([this.#started.promise, this.#isGrouped && this.#isSingle && ended.promise]),

@@ -37,6 +37,22 @@ test('--each-row fills in cells, and rerun --failed uses a corrected row', async
   expect([project.read('$(a) b'), project.read('c ')]).toEqual(['1\n', '5\n'])
 })
 
+test('--tag and --keep-order label and sort the output of run, rerun and logs, with a retried element once', async () => {
+  const project = new Project(owner, { list: 'slow one\nb\nc\n' })
+  // The first element ends last, on its second attempt.
+  const command = `'echo $ROOST_ATTEMPT; printf end; [ {#} != 1 ] || { sleep 1; [ $ROOST_ATTEMPT = 2 ]; }'`
+  const stdout = 'slow one\t2\nslow one\tend\nb\t1\nb\tend\nc\t1\nc\tend\n'
+  for (const words of [`run --retry 1 --each-line list ${command}`, 'rerun @last', 'logs @last', 'logs -f @last']) {
+    const result = await project.sh(`roost ${words.replace(' ', ' --tag -k ')}`)
+    expect(result, `${words}: ${result.stderr}`).toMatchObject({ status: 0, stdout })
+  }
+  expect((await project.sh('roost logs --tag @last_2')).stdout).toBe('b\t1\nb\tend\n')
+  expect((await project.sh('roost logs -f --tag @last_3')).stdout).toBe('c\t1\nc\tend\n')
+  expect((await project.sh('roost run --tag -k --array 0-4:4 -- echo x')).stdout).toBe('0\tx\n4\tx\n')
+  for (const words of ['--tag', '-k', '-a 1 --tag --label', '-a 1 -k --detach'])
+    expect((await project.sh(`roost run ${words} -- true`)).status, words).toBe(2)
+})
+
 test('--commands runs each line, --detach prints the id, and ps --node finds the job', async () => {
   const project = new Project(owner, { todo: '# two\necho {} | tee a\necho started; sleep 600\n' })
   const detached = await project.sh(`roost run ${REMOTE} --detach --commands todo`)

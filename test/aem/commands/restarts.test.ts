@@ -273,3 +273,23 @@ test.each([
   const error = await logs(context, 'job', {}).catch((thrown: RoostError) => thrown)
   expect([error?.code, pipe.text()]).toEqual([code, 'rest'])
 })
+
+test.each([false, true])('a tagged element that was lost gives one whole output (in order: %s)', async (isOrdered) => {
+  const [pipe, long] = [openPipe(), 'x'.repeat(200_000)]
+  const steps = [
+    start(1, 'half\n', { element: 1 }),
+    ...ran(1, `${long}\nlast`, { element: 2 }),
+    { type: 'ended', element: 2 },
+    { ...LOST, element: 1 },
+    ...ran(2, 'whole\n', { element: 1 }),
+    { type: 'ended', element: 1 },
+  ]
+  const options = {
+    isShared: true,
+    tagOf: (element?: number) => `item\t${element}`,
+    order: isOrdered ? Uint32Array.of(1, 2) : undefined,
+  }
+  expect(await watch(outputTo(pipe.stream), steps, options)).toBeUndefined()
+  const outputs = ['item 1\twhole\n', `item 2\t${long}\nitem 2\tlast\n`]
+  expect(pipe.text()).toBe((isOrdered ? outputs : outputs.toReversed()).join(''))
+})
