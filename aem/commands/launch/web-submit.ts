@@ -4,6 +4,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { asRoostError } from '../../../overlay/index.ts'
 import { orderJobs, parseJobTexts, type JobText } from '../../description/index.ts'
 import {
+  elementCountOf,
   malformedJob,
   mergeFields,
   readDescription,
@@ -48,6 +49,8 @@ export interface SubmitReply {
     readonly name: string
     readonly id?: string | undefined
     readonly headline?: string | undefined
+    /** After a dry run, for an array. */
+    readonly elementsCount?: number | undefined
   }[]
 }
 
@@ -73,7 +76,13 @@ export async function submitFromPage(context: CommandContext, request: Request):
   for (const note of jobs.flatMap(({ notes }) => notes)) context.output.progress(note, 'warning')
   if (dryRun || jobs[0]?.flags?.dryRun) {
     const matches = await matchesOf(context, jobs)
-    return { jobs: jobs.map(({ description: { name } }, at) => ({ name, headline: matches[at]?.headline })) }
+    return {
+      jobs: jobs.map(({ description: { name, array } }, at) => ({
+        name,
+        headline: matches[at]?.headline,
+        elementsCount: array && elementCountOf(array),
+      })),
+    }
   }
   if (jobs.some((job) => hasFolder(job, files))) await files.send(context)
   // The folder's times, and relative dates in a script, differ between a submission and its retry.

@@ -15,18 +15,29 @@ interface FileButtonProps {
   readonly label: string
   readonly multiple?: boolean
   readonly bytesMax: number
+  /** The files that were chosen before. They count towards the limit, unless a new one has the same name. */
+  readonly kept?: readonly ChosenFile[]
   /** What to do about files that are too large. */
   readonly advice: string
   readonly onFiles: (files: readonly ChosenFile[]) => void
 }
 
-export function FileButton({ label, multiple = false, bytesMax, advice, onFiles }: FileButtonProps): JSX.Element {
+export function FileButton({
+  label,
+  multiple = false,
+  bytesMax,
+  kept = [],
+  advice,
+  onFiles,
+}: FileButtonProps): JSX.Element {
   const input = useRef<HTMLInputElement>(null)
   const read = async (element: HTMLInputElement): Promise<void> => {
     const files = Array.from(element.files ?? [])
     // Allows choosing the same file again after it has been edited.
     element.value = ''
-    const bytes = files.reduce((sum, { size }) => sum + size, 0)
+    const sizes = new Map(kept.map(({ name, bytes }) => [name, bytes.length]))
+    for (const { name, size } of files) sizes.set(name, size)
+    const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0)
     if (bytes > bytesMax)
       throw new Error(`${formatBytes(bytes)} exceeds the limit of ${formatBytes(bytesMax)}. ${advice}`)
     onFiles(
@@ -63,13 +74,13 @@ export function AttachedFiles({
 }): JSX.Element {
   const add = (added: readonly ChosenFile[]): void =>
     onChange([...new Map([...files, ...added].map((file) => [file.name, file])).values()])
-  const bytesLeft = files.reduce((left, { bytes }) => left - bytes.length, ATTACHMENTS_BYTES_MAX)
   return (
     <div class="row">
       <FileButton
         label="Attach files"
         multiple
-        bytesMax={bytesLeft}
+        bytesMax={ATTACHMENTS_BYTES_MAX}
+        kept={files}
         advice="Upload large files to a volume, and list them under stage.from."
         onFiles={add}
       />
@@ -81,6 +92,7 @@ export function AttachedFiles({
       {files.map((file) => (
         <span key={file.name} class="jobs-attachment">
           <span class="truncate">{file.name}</span>
+          <span class="small muted">{formatBytes(file.bytes.length)}</span>
           <IconButton
             icon="close"
             label={`Remove ${file.name}`}

@@ -56,3 +56,7 @@ export function secretsOf(text: string): Record<string, string> {
   })
   return Object.fromEntries(entries)
 }
+
+export function secretNamesIn(text: string): string[] {
+  return text.match(/(?<=^\s*)[A-Za-z_]\w*(?==|$)/gm) ?? []
+}

@@ -3,12 +3,12 @@ import { useRef, useState } from 'preact/hooks'
 import { toString } from 'uint8arrays/to-string'
 import type { SubmitReply } from '../../../../../aem/commands/launch/index.ts'
 import { encodingOf } from '../../../../../lib/terminal/encoding.ts'
-import { ApiError, href, navigate, plural, sentence, useParam, useSession } from '../../../lib/index.ts'
+import { ApiError, connection, href, navigate, plural, sentence, useParam, useSession } from '../../../lib/index.ts'
 import { Button, Card, ErrorNotice, Notice, Page, Tabs, TextArea, TextField, toast } from '../../../ui/index.ts'
 import { NO_MEMBER, runJobAction, setSubmitWarnings, SubmitKey, Warnings } from '../common/index.ts'
 import { Editor } from './editor.tsx'
 import { AttachedFiles, FileButton, type ChosenFile } from './files.tsx'
-import { FieldError, FORM_FIELDS, jobFileOf, secretsOf, type FormValues } from './form-fields.ts'
+import { FieldError, FORM_FIELDS, jobFileOf, secretNamesIn, secretsOf, type FormValues } from './form-fields.ts'
 
 const SCRIPT_BYTES_MAX = 4 * 1024 ** 2
 /** The file name of pasted text, which is also a script's default job name. */
@@ -25,18 +25,22 @@ interface Draft {
   /** The opened file, which is sent unchanged until its text is edited. */
   readonly bytes?: Uint8Array | undefined
   readonly attachments: readonly ChosenFile[]
+  readonly secrets: string
 }
 
-const BLANK: Draft = { values: {}, name: PASTED_NAME, text: '', attachments: [] }
-/** The unsubmitted draft survives a visit to another page, but not a reload. */
+const BLANK: Draft = { values: {}, name: PASTED_NAME, text: '', attachments: [], secrets: '' }
+/** The unsubmitted draft survives a visit to another page, but not a reload. It is only in memory, as it has secrets. */
 let kept = BLANK
 const submitKey = new SubmitKey()
+// Whoever logs in next must not see the values. The names stay, so that the job cannot be submitted without them.
+connection.subscribe(() => {
+  if (connection.value === 'logged-out') kept = { ...kept, secrets: secretNamesIn(kept.secrets).join('\n') }
+})
 
 export function SubmitPage(): JSX.Element {
   const { member } = useSession()
   const [tab, setTab] = useParam('tab', 'form')
   const [draft, setDraft] = useState(kept)
-  const [secrets, setSecrets] = useState('')
   const [outcome, setOutcome] = useState<Error | (SubmitReply & { readonly warnings: readonly string[] })>()
   const buttons = useRef<HTMLDivElement>(null)
   const isFile = tab === 'file'
@@ -55,7 +59,7 @@ export function SubmitPage(): JSX.Element {
       const request = {
         file: encoded(file),
         attachments: kept.attachments.map(encoded),
-        secrets: secretsOf(secrets),
+        secrets: secretsOf(kept.secrets),
         user: member?.name,
         dryRun,
       }
@@ -154,11 +158,8 @@ export function SubmitPage(): JSX.Element {
                 rows={2}
                 placeholder="NAME=value"
                 hint="Optional variables, one per line, that are kept out of the job's description."
-                value={secrets}
-                onChange={(text) => {
-                  setSecrets(text)
-                  submitKey.reset()
-                }}
+                value={draft.secrets}
+                onChange={(secrets) => change({ secrets })}
                 error={errorIn('secrets')}
               />
               {outcome instanceof Error
@@ -185,9 +186,10 @@ function Checked({ jobs, warnings }: SubmitReply & { readonly warnings: readonly
     <>
       <Notice tone="info" title="No errors found. Nothing was submitted.">
         <ul class="jobs-lines">
-          {jobs.map(({ name, headline = 'not checked against the machines' }) => (
+          {jobs.map(({ name, elementsCount, headline = 'not checked against the machines' }) => (
             <li>
-              {name}: {headline}
+              {name}
+              {elementsCount !== undefined && `, an array of ${plural(elementsCount, 'element')}`}: {headline}
             </li>
           ))}
         </ul>
