@@ -4,6 +4,7 @@ import type { JSX } from 'preact'
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { isPhone, navigate, useParam, useStore } from '../lib/index.ts'
 import { Icon } from './icon.tsx'
+import { Facts } from './layout.tsx'
 import { Empty } from './states.tsx'
 import { renderedRange, ROW_PX, sortRows, type SortValue } from './table-rows.ts'
 import { classes, type Children } from './types.ts'
@@ -35,6 +36,8 @@ interface TableProps<R> {
   /** The URL parameter that holds the order. Tables on the same page need different ones. */
   readonly sortParam?: string | undefined
   readonly empty?: Children
+  /** On a phone, shows each row as a block with all its cells in full. For rows of text that have no page of their own. */
+  readonly stacks?: boolean | undefined
   readonly selected?: ReadonlySet<string> | undefined
   readonly onSelect?: ((keys: Set<string>) => void) | undefined
 }
@@ -44,8 +47,23 @@ const CHECKBOX_PX = 36
 const CONTROLS = 'a[href], button:enabled, input:enabled, select:enabled'
 
 export function Table<R>(props: TableProps<R>): JSX.Element {
+  const isNarrow = useStore(isPhone)
   if (props.rows.length === 0) return <div class="table">{props.empty ?? <Empty title="Nothing to show" />}</div>
-  return <FilledTable {...props} />
+  return props.stacks && isNarrow ? <StackedTable {...props} /> : <FilledTable {...props} />
+}
+
+function StackedTable<R>({ label, rows, rowKey, columns: [first, ...others] }: TableProps<R>): JSX.Element {
+  return (
+    <ul class="table-stack" aria-label={label}>
+      {rows.map((row) => (
+        <li key={rowKey(row)}>
+          <div class="table-link">{first?.cell(row)}</div>
+          <Facts items={others.map(({ header, cell }) => header && [header, cell(row)])} />
+          {others.map(({ header, cell }) => !header && cell(row))}
+        </li>
+      ))}
+    </ul>
+  )
 }
 
 function FilledTable<R>(props: TableProps<R>): JSX.Element {

@@ -44,6 +44,7 @@ function tableOf({ alerts, rules, silences, deliveries }: AlertReport, tab: (typ
     case 'alerts':
       return (
         <Table
+          stacks
           label="Alerts"
           rows={alerts}
           columns={ALERT_COLUMNS}
@@ -54,6 +55,7 @@ function tableOf({ alerts, rules, silences, deliveries }: AlertReport, tab: (typ
     case 'rules':
       return (
         <Table
+          stacks
           label="Rules"
           rows={rules}
           columns={RULE_COLUMNS}
@@ -64,6 +66,7 @@ function tableOf({ alerts, rules, silences, deliveries }: AlertReport, tab: (typ
     case 'silences':
       return (
         <Table
+          stacks
           label="Silences"
           rows={silences}
           columns={SILENCE_COLUMNS}
@@ -74,6 +77,7 @@ function tableOf({ alerts, rules, silences, deliveries }: AlertReport, tab: (typ
     case 'deliveries':
       return (
         <Table
+          stacks
           label="Notifications"
           rows={deliveries}
           columns={DELIVERY_COLUMNS}
