@@ -248,11 +248,16 @@ export class DaemonCore implements Core {
     return forwardInvite(this.#parts, signed, caller)
   }
 
-  async label({ set, remove }: LabelsRequest): Promise<NodeReport> {
+  async label({ set, remove, force }: LabelsRequest): Promise<NodeReport> {
     const { discovery, self } = this.#parts
     const changes = { set, removed: remove }
     // Validate the result before persisting anything.
     checkAttributes(self.preview(changes))
+    const hidden = force ? [] : self.hiddenBy(set, discovery.get(this.#parts.network.self)?.attributes)
+    if (hidden.length > 0)
+      throw new RoostError('CONFLICT', `a label would replace ${hidden.join(', ')}`, {
+        hint: 'choose another name, or use `roost node label --force` if the measurement is wrong',
+      })
     await self.change(changes)
     discovery.update({ attributes: self.attributes() })
     return report(discovery.get(this.#parts.network.self)!)

@@ -1,5 +1,6 @@
 import { ATTRIBUTE_SET_COUNT_MAX, Mutex, type Attributes, type AttributeValue } from '../../overlay/index.ts'
 import { Bandwidth, measureStatic, withLabels, MachineGpus, SoftwareVersions } from '../measure/index.ts'
+import { hiddenMeasurements } from './label-overrides.ts'
 import type { NodeStateStore, LabelChanges } from './state-store.ts'
 import type { MaintenancePlan } from './maintenance.ts'
 import type { DaemonOptions } from './options.ts'
@@ -132,6 +133,12 @@ export class SelfDescription {
   /** Returns the attributes that are set in the fleet profile, in the configuration or at run time. */
   labels(): Attributes {
     return described({}, this.#configured, this.#changes)
+  }
+
+  /** Says which of these labels hide a measurement. `advertised` is what discovery says about this node. */
+  hiddenBy(labels: Attributes, advertised: Attributes = {}): string[] {
+    const sensed = advertised['Dynamic']
+    return hiddenMeasurements(labels, this.#measured, typeof sensed === 'object' ? sensed : [])
   }
 
   /** Returns the attributes that would result from `changes`, without applying them. */

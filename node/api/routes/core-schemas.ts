@@ -260,7 +260,11 @@ export const findLineSchema = z
 export const inviteReplySchema = z.object({ ticket: z.string(), expiresAtMs: z.number() }).openapi('Invite')
 
 export const labelsRequestSchema = z
-  .object({ set: attributesSchema.default({}), remove: z.array(z.string()).max(256).default([]) })
+  .object({
+    set: attributesSchema.default({}),
+    remove: z.array(z.string()).max(256).default([]),
+    force: z.boolean().optional().openapi({ description: 'Let a label replace a measured attribute.' }),
+  })
   .openapi('LabelsRequest')
 
 const taskSchema = z.object({

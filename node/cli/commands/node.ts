@@ -9,6 +9,7 @@ import {
 import { durationText, printableLine, sizeText, timeText } from '../../../lib/terminal/index.ts'
 import { parseLabel } from '../../config/index.ts'
 import type { AvailabilityReport, NodeReport } from '../../api/index.ts'
+import type { Flags } from '../action.ts'
 import { printAddresses } from '../addresses.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
@@ -25,7 +26,7 @@ export async function showNode(session: Session, [id]: readonly string[]): Promi
 }
 
 /** `roost node label name=value... -name...`: applies all changes, or none if one is malformed. */
-export async function labelNode(session: Session, labels: readonly string[]): Promise<void> {
+export async function labelNode(session: Session, labels: readonly string[], flags: Flags): Promise<void> {
   const set: Record<string, AttributeValue> = {}
   const remove: string[] = []
   for (const label of labels)
@@ -34,7 +35,7 @@ export async function labelNode(session: Session, labels: readonly string[]): Pr
       const { name, value } = parseLabel(label, (text) => session.output.progress(text, 'warning'))
       set[name] = value
     }
-  const node = await send<NodeReport>(session, 'PUT', '/labels', { set, remove })
+  const node = await send<NodeReport>(session, 'PUT', '/labels', { set, remove, force: flags['force'] })
   session.output.document(node)
   for (const name of [...Object.keys(set), ...remove]) {
     const value = attributeOf(node.attributes, name)

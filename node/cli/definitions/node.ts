@@ -29,6 +29,7 @@ export function addNodeCommands(
     .description('set attributes of this node (name=value), or remove them (-name)')
     .addHelpText('after', examples('node label Site=lyon rack=7', 'node label -rack'))
     .argument('<labels...>', 'such as site=lyon gpu.driver=550 -old')
+    .option('--force', 'replace a measured attribute, such as Cores')
     .allowUnknownOption()
     .action(lazily(actions.labelNode))
   node

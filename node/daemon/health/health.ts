@@ -12,6 +12,7 @@ import type { QuotaAdmin } from '../../quota/index.ts'
 import type { Vo } from '../../vo/index.ts'
 import type { OtherVersions } from '../presence/index.ts'
 import { RECONNECT_HINT } from '../reconnect/index.ts'
+import type { SelfDescription } from '../self-description.ts'
 import { checkCertificate } from './certificate-check.ts'
 import { checkClock } from './clock-check.ts'
 import { checkLimits } from './limits-check.ts'
@@ -50,6 +51,7 @@ export interface HealthDependencies extends NetCheckDependencies {
   readonly quotas: Pick<QuotaAdmin, 'checks'>
   readonly recovery: () => Promise<{ checks(): Promise<Check[]> }>
   readonly sensors: Pick<Sensors, 'states'>
+  readonly self: Pick<SelfDescription, 'labels' | 'hiddenBy'>
   readonly reloader: { readonly checks: readonly Check[] }
   readonly about: { readonly dataDir: string }
 }
@@ -88,6 +90,7 @@ export async function checkHealth(parts: HealthDependencies): Promise<DoctorRepl
       ...(isTurnedAway ? [] : (parts.restored?.checks() ?? [])),
       ...checkTasks(tasks),
       ...checkSensors(parts),
+      ...checkLabels(parts),
       ...parts.reloader.checks,
       ...checkInstallation(),
     ],
@@ -104,6 +107,13 @@ function checkListening({ network }: HealthDependencies): Check {
     detail: 'no address that other nodes can dial',
     hint: 'set `listen` to an address of this machine',
   }
+}
+
+function checkLabels({ self, discovery, network }: HealthDependencies): Check[] {
+  const hidden = self.hiddenBy(self.labels(), discovery.get(network.self)?.attributes)
+  const hint = 'unless that is intended, remove the label with `roost node label -NAME`'
+  if (hidden.length === 0) return []
+  return [{ name: 'labels', state: 'warning', detail: `a label replaces ${hidden.join(', ')}`, hint }]
 }
 
 function checkReplicas({ groups }: HealthDependencies): Check[] {

@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import manifest from '../../../package.json' with { type: 'json' }
 import { CARDS, LOADS, nvidiaSmi, writeTree } from '../../support/gpus.ts'
 import { Machine, until } from '../../support/machine.ts'
-import { hasChromium, HOSTILE, openConsole, type ConsoleBrowser } from './browser.ts'
+import { DESKTOP, PHONE, hasChromium, HOSTILE, openConsole, type ConsoleBrowser } from './browser.ts'
 
 const CONFIG = 'plugins:\n  aem: { users: false, copies: 1, cores: 4 }\n  monitor: { interval: 1s }\n'
 
@@ -176,11 +176,20 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
       .filter({ hasText: `desk: ${HOSTILE}` })
     await shows('firing', alert)
     await ui.checkAccessibility()
+    await page.setViewportSize(PHONE)
+    const card = list('Alerts')
+      .getByRole('listitem')
+      .filter({ hasText: `desk: ${HOSTILE}` })
+    await shows('probe', card)
+    const isClipped = (parts: Element[]): boolean => parts.some((part) => part.scrollWidth > part.clientWidth + 1)
+    expect(await card.locator('div, dd').evaluateAll(isClipped)).toBe(false)
+    await page.setViewportSize(DESKTOP)
     await button('Silence', alert).click()
     await submit('Silence', { Reason: HOSTILE })
     await shows('silenced', alert)
     await page.getByRole('tab', { name: 'Rules' }).click()
     await shows('Name == "desk"', table('Rules'))
+    await ui.checkAccessibility()
     await page.getByRole('tab', { name: 'Silences' }).click()
     await shows(HOSTILE, table('Silences'))
     await button('Unsilence').click()
@@ -203,6 +212,7 @@ describe.skipIf(!hasChromium)('the Overview and Machines pages', { timeout: 240_
     if (name === 'rig') await button('Remove Site').click()
     await submit('Save labels', { 'Name 1': HOSTILE, 'Value 1': HOSTILE }, 'onerror')
     if (name === 'rig') await ui.checkAccessibility()
+    await submit('Save labels', { 'Name 1': 'arch' }, 'would replace Arch')
     await submit('Save labels', { 'Name 1': 'note' })
     expect((await settings()).labels).toEqual({ note: HOSTILE })
     await shows(`note=${HOSTILE}`, list('Labels'))

@@ -106,6 +106,20 @@ describe('a dev grid', () => {
     expect((await run(['node', 'label', 'a b=1'])).stderr).toContain('ATTRIBUTE_INVALID')
   })
 
+  test('lets a label replace a measurement only by force, and then says so', async () => {
+    const doctor = async (): Promise<string> => (await run(['doctor', '--json'])).stdout
+    const refused = await run(['node', 'label', 'shelf=1', 'cores=999', 'Load=0'])
+    expect(refused).toMatchObject({
+      status: 7,
+      stderr: expect.stringMatching(/Cores \(measured: \d+\), Load \(measured live/),
+    })
+    expect(JSON.parse((await run(['find', 'shelf == 1', '--json'])).stdout)).toMatchObject({ nodes: [] })
+    expect((await run(['node', 'label', 'Cores=999', '--force'])).stdout).toBe('Cores = 999\n')
+    expect(await doctor()).toContain('a label replaces Cores')
+    expect((await run(['node', 'label', '-Cores', 'Bandwidth=5'])).status).toBe(0)
+    expect(await doctor()).not.toContain('a label replaces')
+  })
+
   test('marks a killed daemon dead, and alive after a restart', async () => {
     const { process: killed, id, address } = grid().daemons[2]!
     // The daemon's end of this connection stays in TIME_WAIT, so the kernel gives its port to no other test.
