@@ -6,7 +6,7 @@ import { launchActions, registerLaunch, registerRun } from './launch/index.ts'
 import { registerReservations } from './reservations/index.ts'
 import { registerResults, resultActions } from './results/index.ts'
 import { registerSlurm } from './slurm/index.ts'
-import { registerStatus } from './status/index.ts'
+import { registerStatus, statusActions } from './status/index.ts'
 import { registerTes } from './tes/index.ts'
 
 export { submitFromDirectory } from '../client/index.ts'
@@ -30,4 +30,8 @@ export const commands: CommandModule = {
   },
 }
 
-export const consoleActions: Readonly<Record<string, ConsoleAction>> = { ...launchActions, ...resultActions }
+export const consoleActions: Readonly<Record<string, ConsoleAction>> = {
+  ...launchActions,
+  ...resultActions,
+  ...statusActions,
+}

@@ -68,6 +68,11 @@ export function partialRerunsOf(context: State, id: string): string[] {
   return runs.slice(1)
 }
 
+/** Lists an array's run together with those that it completes and those that replace some of its elements, oldest first. */
+export function runsOfArray(context: State, id: string): string[] {
+  return [...runsCompletedBy(context, id), id, ...partialRerunsOf(context, id)]
+}
+
 function follow(context: State, id: string, link: 'rerun' | 'completes'): string[] {
   const ids = new Set([id])
   // The loop also visits the ids that it adds.

@@ -1,5 +1,5 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { indexesOf, isFinal, parseElementId } from '../../protocol/index.ts'
+import { indexesOf, isFinal, newestGroups, parseElementId } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
 import { shortId } from '../../client/index.ts'
 import { latestRunOf, partialRerunsOf } from '../runs.ts'
@@ -46,14 +46,10 @@ async function failedElementsOf(context: CommandContext, past: PastJob): Promise
     const rerun = await fetchRerun(context, past, id)
     if (rerun) runs.push(rerun)
   }
-  const undecided = new Set(past.job.array?.groups.flatMap((group) => [...indexesOf(group)]))
+  const own = new Set(past.job.array?.groups.flatMap((group) => [...indexesOf(group)]))
   const failures = new Map<number, PastJob>()
-  for (const run of runs.toReversed())
-    for (const group of run.job.array?.groups ?? [])
-      for (const index of indexesOf(group)) {
-        if (undecided.has(index) && hasFailed(group)) failures.set(index, run)
-        undecided.delete(index)
-      }
+  for (const group of newestGroups(runs, ({ job }) => job.array?.groups ?? []).filter(hasFailed))
+    for (const index of indexesOf(group)) if (own.has(index)) failures.set(index, group.run)
   const unfinished = runs.slice(1).filter(({ job }) => !isFinal(job.state))
   if (failures.size === 0) return nothingToRepeat(past, unfinished.at(-1) ?? runs.at(-1)!)
   for (const { id } of unfinished)

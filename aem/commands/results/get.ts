@@ -14,10 +14,11 @@ import type { ResultPlan } from '../../service/index.ts'
 import { shortId, showJob, unitName } from '../../client/index.ts'
 import { sizeText } from '../../../lib/terminal/index.ts'
 import { learnRerunsOf } from '../grid-runs.ts'
-import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
+import { runsOfArray } from '../runs.ts'
 import { fetchFolder, fetchResults } from './fetch.ts'
 import { leftOutOf, warnOfLikelyCauses } from './likely-causes.ts'
 import { findPlan } from './plan.ts'
+import { withNewestElements } from './repeated-elements.ts'
 import { FetchReport, filesText, unitFields } from './report.ts'
 import { fetchScratch, listScratch, resultPathOf } from './scratch.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
@@ -65,7 +66,7 @@ export async function get(
   const report = new FetchReport(context.output, { printsPaths: true })
   const { to, force, merge, umask } = options
   if (plan.isArray) await learnRerunsOf(context, [plan.id])
-  const ids = [...runsCompletedBy(context, plan.id), plan.id, ...partialRerunsOf(context, plan.id)]
+  const ids = runsOfArray(context, plan.id)
   const isWhole = !options.list && !selection.paths && options.unit === undefined && options.attempt === undefined
   const runs: ResultPlan[] = []
   for (const id of isWhole ? ids : [plan.id]) {
@@ -118,14 +119,6 @@ async function hasUndeclaredFiles(context: CommandContext, { id, units }: Result
   const names = ({ entry, unit }: ListedEntry): string => `${unit.unitId} ${entry.name}`
   const declared = new Set(entries.filter(({ entry }) => entry.isDeclared).map(names))
   return failures.length > 0 || entries.some((one) => one.entry.type === 'file' && !declared.has(names(one)))
-}
-
-/** Removes the elements that a later run has started, and the runs that have none left. */
-function withNewestElements(runs: readonly ResultPlan[]): ResultPlan[] {
-  const newest = new Map(runs.flatMap(({ id, units }) => units.map(({ element }) => [element, id] as const)))
-  return runs
-    .map((run) => ({ ...run, units: run.units.filter(({ element }) => newest.get(element) === run.id) }))
-    .filter(({ units }) => units.length > 0 || runs.length === 1)
 }
 
 function selectUnits(plan: ResultPlan, { unit, attempt }: GetOptions): ResultPlan {

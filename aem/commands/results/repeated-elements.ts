@@ -11,7 +11,7 @@ import {
 import { Destination, elementOf, Journal } from '../../data/results/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { findJob, shortId, type Submittable } from '../../client/index.ts'
-import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
+import { partialRerunsOf, runsCompletedBy, runsOfArray } from '../runs.ts'
 import { findPlan } from './plan.ts'
 import { filesText } from './report.ts'
 
@@ -31,7 +31,7 @@ export function withStartLabel(context: CommandContext, job: Submittable): Submi
   })
   if (partOf === undefined || !array || !stage.here || Object.keys(labels).length >= LABELS_COUNT_MAX)
     return relabelled({})
-  const runs = [...runsCompletedBy(context, partOf), partOf, ...partialRerunsOf(context, partOf)]
+  const runs = runsOfArray(context, partOf)
   const continues = stage.results?.some((reference) => runs.includes(submittedIdOf(reference)))
   const directory = stage.directory ?? job.directory ?? '.'
   // A stored folder is that of the run which is repeated.
@@ -66,6 +66,14 @@ export async function currentResultsOf(context: CommandContext, plan: ResultPlan
       )
     }
   return { plan: { ...plan, units: plan.units.filter(({ element }) => !replaced.has(element)) }, repeatedElements }
+}
+
+/** Removes the elements that a later run has started, and the runs that have none left. */
+export function withNewestElements(runs: readonly ResultPlan[]): ResultPlan[] {
+  const newest = new Map(runs.flatMap(({ id, units }) => units.map(({ element }) => [element, id] as const)))
+  return runs
+    .map((run) => ({ ...run, units: run.units.filter(({ element }) => newest.get(element) === run.id) }))
+    .filter(({ units }) => units.length > 0 || runs.length === 1)
 }
 
 /** Names the files that were fetched from earlier runs of a partial rerun's elements, and that it has left as they are. */

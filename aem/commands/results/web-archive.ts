@@ -6,28 +6,22 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { readActionRequest, shortId } from '../../client/index.ts'
 import { isSafeName } from '../../data/disk/index.ts'
-import {
-  cachesIn,
-  FileDecoder,
-  FILES_PER_REQUEST_MAX,
-  listResults,
-  staysInside,
-  unitLabel,
-} from '../../data/results/index.ts'
-import type { FileEntry, ListedEntry, ResultEntry, ResultSource } from '../../data/results/index.ts'
+import { FileDecoder, FILES_PER_REQUEST_MAX, listResults, staysInside } from '../../data/results/index.ts'
+import type { FileEntry, ResultEntry, ResultSource } from '../../data/results/index.ts'
 import { forViewing } from '../arguments.ts'
-import { findPlan, missingUnitsError, unitDirectory } from './plan.ts'
+import { findPlan } from './plan.ts'
 import { resultSource } from './source.ts'
+import { findRuns, listRuns, type RunEntry } from './web-listing.ts'
 
 /** tar-stream stores times as seconds in 31 bits. */
 const MTIME_MS_MAX = (2 ** 31 - 1) * 1_000
 
 const requestSchema = z.object({ id: z.string().max(64) })
 
-/** A result and its path in the archive. */
-type Member<Entry extends ResultEntry = ResultEntry> = ListedEntry<Entry> & { readonly path: string }
+type Member<Entry extends ResultEntry = ResultEntry> = RunEntry & { readonly entry: Entry }
+type SourceOf = (runId: string) => Pick<ResultSource, 'read'>
 
-/** Streams all results of a job or an array as a tar archive, and warns of each one that it leaves out. */
+/** Streams all results of a job, or of an array and its reruns, as a tar archive, and warns of each one that it leaves out. */
 export async function archiveForPage(context: CommandContext, request: Request): Promise<Response> {
   const { id } = await readActionRequest(request, requestSchema)
   const viewing = await forViewing(context)
@@ -36,23 +30,18 @@ export async function archiveForPage(context: CommandContext, request: Request):
     throw new RoostError('CONFLICT', `job ${id} ran in place, so its files are in ${plan.folder.directory}`, {
       hint: 'read them from there',
     })
-  const source = resultSource(viewing, plan.id)
-  const { entries, failures } = await listResults(source, plan.units, {})
-  if (failures[0] && entries.length === 0) throw failures[0].error
-  const omissions = [
-    missingUnitsError(plan)?.message ?? [],
-    failures.map(({ unit, error }) => `${unitLabel(unit)}: ${error.message}`),
-    cachesIn(entries).map((name) => `${name} is a cache, which is fetched only by name`),
-  ].flat()
+  const sourceOf = (runId: string): ResultSource => resultSource(viewing, runId)
+  const listing = await listRuns(await findRuns(viewing, plan), (run) => listResults(sourceOf(run.id), run.units, {}))
+  if (listing.failures[0] && listing.entries.length === 0) throw listing.failures[0].error
+  const omissions = [...listing.omissions]
   const members: Member[] = []
-  for (const listed of entries) {
-    const { unit, entry } = listed
-    const reason = reasonToOmit(entry)
-    if (reason !== undefined) omissions.push(`${entry.name}: ${reason}`)
-    else members.push({ ...listed, path: posix.join(shortId(plan.id), unitDirectory(plan, unit), entry.name) })
+  for (const listed of listing.entries) {
+    const reason = reasonToOmit(listed.entry)
+    if (reason !== undefined) omissions.push(`${listed.entry.name}: ${reason}`)
+    else members.push({ ...listed, path: posix.join(shortId(plan.id), listed.path) })
   }
   for (const text of new Set(omissions)) context.output.progress(text, 'warning')
-  return new Response(ReadableStream.from(packResults(source, members)))
+  return new Response(ReadableStream.from(packResults(sourceOf, members)))
 }
 
 function reasonToOmit(entry: ResultEntry): string | undefined {
@@ -65,38 +54,34 @@ function reasonToOmit(entry: ResultEntry): string | undefined {
 
 /** Yields an archive, reading files only as fast as it is consumed. Throws if a file cannot be read in full. */
 export async function* packResults(
-  source: Pick<ResultSource, 'read'>,
+  sourceOf: SourceOf,
   members: readonly Member[],
 ): AsyncGenerator<Uint8Array, void, void> {
   const pack = tar.pack()
-  addAll(pack, source, members).catch((thrown: Error) => pack.destroy(thrown))
+  addAll(pack, sourceOf, members).catch((thrown: Error) => pack.destroy(thrown))
   yield* pack
 }
 
-async function addAll(pack: Pack, source: Pick<ResultSource, 'read'>, members: readonly Member[]): Promise<void> {
+async function addAll(pack: Pack, sourceOf: SourceOf, members: readonly Member[]): Promise<void> {
   for (const { entry, path } of members)
     if (entry.type === 'directory')
       await pipeline([], pack.entry({ type: 'directory', name: path, mode: entry.mode | 0o700 }))
   const files = members.filter((member): member is Member<FileEntry> => member.entry.type === 'file')
-  for (const group of Map.groupBy(files, ({ replica, unit }) => `${replica} ${unit.node}`).values())
+  for (const group of Map.groupBy(files, ({ runId, replica, unit }) => `${runId} ${replica} ${unit.node}`).values())
     for (let at = 0; at < group.length; at += FILES_PER_REQUEST_MAX)
-      await addFiles(pack, source, group.slice(at, at + FILES_PER_REQUEST_MAX))
+      await addFiles(pack, sourceOf, group.slice(at, at + FILES_PER_REQUEST_MAX))
   // Links come last, so that no file is unpacked through one.
   for (const { entry, path } of members)
     if (entry.type === 'link') await pipeline([], pack.entry({ type: 'symlink', name: path, linkname: entry.target }))
   pack.finalize()
 }
 
-/** Adds files that one node serves, with one request. */
-async function addFiles(
-  pack: Pack,
-  source: Pick<ResultSource, 'read'>,
-  batch: readonly Member<FileEntry>[],
-): Promise<void> {
+/** Adds files of one run that one node serves, with one request. */
+async function addFiles(pack: Pack, sourceOf: SourceOf, batch: readonly Member<FileEntry>[]): Promise<void> {
   const [first] = batch
   if (!first) return
   const files = batch.map(({ unit: { unitId }, entry: { name, bytes } }) => ({ unitId, name, bytes }))
-  const decoder = new FileDecoder(source.read({ node: first.unit.node, replica: first.replica, files }))
+  const decoder = new FileDecoder(sourceOf(first.runId).read({ node: first.unit.node, replica: first.replica, files }))
   try {
     for (const { entry, path } of batch) {
       const mtime = new Date(Math.max(0, Math.min(entry.mtimeMs, MTIME_MS_MAX)))

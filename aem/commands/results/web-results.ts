@@ -1,16 +1,10 @@
 import { z } from 'zod'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import {
-  cachesIn,
-  listResults,
-  unitLabel,
-  type Listing,
-  type ResultSource,
-  type ResultUnit,
-} from '../../data/results/index.ts'
+import { listResults, unitLabel, type Listing, type ResultSource, type ResultUnit } from '../../data/results/index.ts'
 import { readActionRequest } from '../../client/index.ts'
-import { findPlan, missingUnitsError } from './plan.ts'
+import { findPlan } from './plan.ts'
 import { resultSource } from './source.ts'
+import { findRuns, listRuns, type Runs } from './web-listing.ts'
 import { forViewing } from '../arguments.ts'
 
 /** The most entries that a page gets. The rest are only counted. */
@@ -44,7 +38,10 @@ type UnitFile = Omit<ListedFile, 'node' | 'unitId' | 'unit'> & { readonly unit: 
 
 export async function listForPage(context: CommandContext, request: Request): Promise<ResultsReply> {
   const { id, attempt } = await readActionRequest(request, requestSchema)
-  const { files, omissions, failures } = await listFiles(await forViewing(context), id, attempt)
+  const viewing = await forViewing(context)
+  const plan = await findPlan(viewing, id, attempt)
+  const runs = attempt === undefined ? await findRuns(viewing, plan) : { plans: [plan], omissions: [] }
+  const { files, omissions, failures } = await filesOf(viewing, runs)
   return {
     files: files.map(({ unit, ...file }) => ({ ...file, node: unit.node, unitId: unit.unitId, unit: unitLabel(unit) })),
     omissions,
@@ -55,33 +52,32 @@ export async function listForPage(context: CommandContext, request: Request): Pr
   }
 }
 
-/** Lists the files that a job or a whole array wrote. */
-export async function listFiles(
-  context: CommandContext,
-  id: string,
-  attempt?: number,
-): Promise<{ readonly files: UnitFile[]; readonly omissions: string[] } & Pick<Listing, 'failures'>> {
-  const plan = await findPlan(context, id, attempt)
-  if (plan.folder?.isShared)
-    return {
-      files: [],
-      failures: [],
-      omissions: [`the job ran in place, so its files are in ${plan.folder.directory}`],
-    }
-  const source = resultSource(context, plan.id)
+interface FileListing extends Pick<Listing, 'failures'> {
+  readonly files: UnitFile[]
+  readonly omissions: string[]
+}
+
+/** Lists the files that a job or one run of a whole array wrote. */
+export async function listFiles(context: CommandContext, id: string): Promise<FileListing> {
+  return filesOf(context, { plans: [await findPlan(context, id)], omissions: [] })
+}
+
+async function filesOf(context: CommandContext, runs: Runs): Promise<FileListing> {
+  const folder = runs.plans[0]?.folder
+  if (folder?.isShared)
+    return { files: [], failures: [], omissions: [`the job ran in place, so its files are in ${folder.directory}`] }
   let count = 0
-  const bounded: ResultSource = {
+  const bounded = (source: ResultSource): ResultSource => ({
     ...source,
     async *list(units) {
       for await (const line of source.list(units)) if (line.type !== 'entry' || ++count <= ENTRIES_SHOWN_MAX) yield line
     },
-  }
-  const { entries, failures } = await listResults(bounded, plan.units, {})
+  })
+  const listing = await listRuns(runs, ({ id, units }) => listResults(bounded(resultSource(context, id)), units, {}))
+  const { entries, failures } = listing
   const omissions = [
     count > ENTRIES_SHOWN_MAX ? `${count - ENTRIES_SHOWN_MAX} more entries do not fit in the list` : [],
-    missingUnitsError(plan)?.message ?? [],
-    failures.map(({ unit, error }) => `${unitLabel(unit)}: ${error.message}`),
-    cachesIn(entries).map((name) => `${name} is a cache, which is fetched only by name`),
+    listing.omissions,
   ].flat()
   const files: UnitFile[] = []
   for (const { unit, replica, entry } of entries) {

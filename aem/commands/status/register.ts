@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { CommandContext, ConsoleAction } from '../../../overlay/contract/index.ts'
 import { withFlagAlias } from '../../../lib/terminal/index.ts'
 import { examples, forViewing, JOB, wholeNumber, withJobFilters } from '../arguments.ts'
 import type { EventsOptions } from './events.ts'
@@ -74,4 +74,8 @@ export function registerStatus(program: Command, context: CommandContext): void 
     .action(async (job: string, options: EventsOptions) =>
       (await import('./events.ts')).events(await forViewing(context), job, options),
     )
+}
+
+export const statusActions: Readonly<Record<string, ConsoleAction>> = {
+  failures: async (context, request) => (await import('./web-failures.ts')).failuresForPage(context, request),
 }

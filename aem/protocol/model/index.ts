@@ -1,9 +1,11 @@
 export { applyEvent, leasedViewOf, viewOf } from './apply-event.ts'
+export { arraysWithReruns, newestGroups } from './array-runs.ts'
 export {
   countOf,
   groupsOf,
   elementStateOf,
   statesOfGroups,
+  type ElementGroup,
   type ElementStates,
   positionOf,
   runningCountOf,

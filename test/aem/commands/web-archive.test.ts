@@ -8,7 +8,7 @@ const file = (name: string, bytes: number) => ({ type: 'file', name, bytes, mode
 
 function pack(entries: readonly { name: string }[], read: (file: { name: string }) => AsyncIterable<Uint8Array>) {
   const members = entries.map((entry) => ({ entry, path: entry.name, replica: 'a', unit: { node: 'a' } }))
-  return packResults({ read: ({ files }) => encodeFiles(files, read) }, members as never)
+  return packResults(() => ({ read: ({ files }) => encodeFiles(files, read) }), members as never)
 }
 
 async function* readName({ name }: { name: string }): AsyncGenerator<Uint8Array> {

@@ -3,10 +3,11 @@ import { useState } from 'preact/hooks'
 import type { JobList } from '../../../../aem/service/http/index.ts'
 import type { AlertReport } from '../../../../plugins/monitor/alerts/schemas.ts'
 import type { DoctorReply, MachineRow } from '../../../../node/api/index.ts'
-import { formatCount, formatTime, href, plural, useQuery, useSession, type Query } from '../../lib/index.ts'
+import { api, formatCount, formatTime, href, plural, useQuery, useSession, type Query } from '../../lib/index.ts'
 import { Badge, Button, Card, Message, Notice, Time } from '../../ui/index.ts'
 import { Silence } from '../alerts/silence.tsx'
-import { FAILED_STATES, findingsOf, type Finding } from './findings.ts'
+import { withRerunsJoined } from '../jobs/common/reruns.ts'
+import { hasFailedLately, FAILED_STATES, findingsOf, type Finding } from './findings.ts'
 
 /** How many findings are shown at first, and how many each click adds. */
 const FIRST_COUNT = 6
@@ -22,9 +23,7 @@ export function Attention({
   const { isOwner, node } = useSession()
   const alerts = useQuery<AlertReport>('/monitor/alerts')
   const doctor = useQuery<DoctorReply>(isOwner ? '/doctor' : undefined, { everyMs: 30_000 })
-  const failed = useQuery<JobList>(`/aem/jobs?reserved=false&details=true&state=${FAILED_STATES.join(',')}`, {
-    everyMs: 15_000,
-  })
+  const failed = useQuery('failed jobs', { load: loadFailed, everyMs: 15_000 })
   const sources = Object.entries({
     alerts,
     'waiting jobs': active,
@@ -68,6 +67,19 @@ export function Attention({
       </div>
     </Card>
   )
+}
+
+/** Loads the failed jobs. An array counts as failed only if its reruns have not repaired it, and none is under way. */
+async function loadFailed(signal: AbortSignal): Promise<Pick<JobList, 'jobs'>> {
+  const list = async (query: Record<string, string | number>): Promise<JobList['jobs']> =>
+    (await api.get<JobList>('/aem/jobs?reserved=false&details=true', { query, signal })).jobs
+  const failed = await list({ state: FAILED_STATES.join(',') })
+  const arrays = failed.filter((job) => job.elements && hasFailedLately(job, Date.now()))
+  if (arrays.length === 0) return { jobs: failed }
+  const sinceMs = Math.floor(Math.min(...arrays.map(({ submittedAtMs }) => submittedAtMs)))
+  const later = await list({ all: 'true', sinceMs })
+  const jobs = await withRerunsJoined([...new Map([...failed, ...later].map((job) => [job.id, job])).values()], signal)
+  return { jobs: jobs.filter(({ state }) => FAILED_STATES.includes(state)) }
 }
 
 function Findings({ label, findings }: { label: string; findings: readonly Finding[] }): JSX.Element {

@@ -84,6 +84,10 @@ function rankOf(row: Finding): number {
   return isAdvice ? 3 : 2
 }
 
+export function hasFailedLately({ state, endedAtMs = 0 }: JobSummary, nowMs: number): boolean {
+  return FAILED_STATES.includes(state) && nowMs - endedAtMs < FAILED_MS
+}
+
 export function isWaiting({ state }: JobSummary): boolean {
   return ['submitted', 'queued', 'matched', 'staging-in'].includes(state)
 }
@@ -174,7 +178,7 @@ function jobFindings(jobs: readonly JobSummary[], causes: Causes, nowMs: number)
     sinceMs: job.endedAtMs,
   })
   const failed = jobs
-    .filter(({ state, endedAtMs = 0 }) => FAILED_STATES.includes(state) && nowMs - endedAtMs < FAILED_MS)
+    .filter((job) => hasFailedLately(job, nowMs))
     .map((job) => findingOf(job, 'failed', ['failed', 'jobs failed in the last day']))
   const waitedMs = (job: JobSummary): number => nowMs - (job.waitingSinceMs ?? job.submittedAtMs)
   // A reason such as "starts after job X" means that the job waits on purpose.

@@ -13,7 +13,7 @@ export function shortJobId(id: string): string {
 
 /** Calls one of the job plugin's console actions. */
 export function runJobAction<Reply>(
-  name: 'submit' | 'rerun' | 'results',
+  name: 'submit' | 'rerun' | 'results' | 'failures',
   body: object,
   signal?: AbortSignal,
 ): Promise<Reply & { readonly warnings: readonly string[] }> {

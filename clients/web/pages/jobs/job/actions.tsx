@@ -4,14 +4,28 @@ import { isFinal } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { api, useSession } from '../../../lib/index.ts'
 import { Button, confirm, toast } from '../../../ui/index.ts'
-import { refusalOf, type PageAction } from '../common/index.ts'
+import { activeRunsOf, refusalOf, type ListedJob, type PageAction, type RunGroup } from '../common/index.ts'
 import { RerunDialog } from './rerun-dialog.tsx'
 
-export function Actions({ job, onTerminal }: { readonly job: Job; readonly onTerminal: () => void }): JSX.Element {
+interface Props {
+  readonly job: Job
+  /** All runs of an array that has several. */
+  readonly joined: ListedJob | undefined
+  readonly groups: readonly RunGroup[]
+  readonly onTerminal: () => void
+}
+
+export function Actions({ job, joined, groups, onTerminal }: Props): JSX.Element {
   const { member } = useSession()
   const [isRerunning, setIsRerunning] = useState(false)
-  const refusal = (action: PageAction): string | undefined => refusalOf(action, job, member)
-  const send = (action: PageAction, body = {}): Promise<Job> => api.post(`/aem/jobs/${job.id}/${action}`, body)
+  const active = joined ? activeRunsOf(joined).map((run) => (run.id === job.id ? job : run)) : [job]
+  const current = active.at(-1)!
+  const refusal = (action: PageAction): string | undefined =>
+    refusalOf(action, action === 'rerun' || action === 'terminal' ? job : current, member)
+  const send = (action: PageAction, body = {}): Promise<Job[]> => {
+    const runs = active.filter((run) => run === current || !refusalOf(action, run, member))
+    return Promise.all(runs.map(({ id }) => api.post<Job>(`/aem/jobs/${id}/${action}`, body)))
+  }
   const cancel = async (): Promise<void> => {
     const message = `${job.array ? 'Every unfinished element' : 'The job'} is stopped. Logs and result files stay available.`
     if (await confirm({ title: `Cancel ${job.name}?`, message, confirmLabel: 'Cancel job', danger: true }))
@@ -23,21 +37,23 @@ export function Actions({ job, onTerminal }: { readonly job: Job; readonly onTer
     if (!(await confirm({ title: `Force ${job.name} to end?`, message, confirmLabel: 'End job now', danger: true })))
       return
     // The console may not rebuild a job log.
-    if ((await send('cancel', { force: true })).lostLog)
+    const stuck = (await send('cancel', { force: true })).find(({ lostLog }) => lostLog)
+    if (stuck)
       toast(
-        `The job has not ended, because its log is on a machine that is down. Run \`roost cancel --force ${job.id}\`.`,
+        `The job has not ended, because its log is on a machine that is down. Run \`roost cancel --force ${stuck.id}\`.`,
         'danger',
       )
   }
-  const isCancelling = job.cancelling !== undefined && !isFinal(job.state)
-  const toggle = job.held ? 'release' : 'hold'
+  const isCancelling = current.cancelling !== undefined && !isFinal(current.state)
+  const isHeld = current === job ? job.held !== undefined : current.state === 'held'
+  const toggle = isHeld ? 'release' : 'hold'
   return (
     <div class="row jobs-actions">
       <Button icon="terminal" disabledReason={refusal('terminal')} onClick={onTerminal}>
         Terminal
       </Button>
-      <Button icon={job.held ? 'play' : 'pause'} disabledReason={refusal(toggle)} onClick={() => send(toggle)}>
-        {job.held ? 'Release' : 'Hold'}
+      <Button icon={isHeld ? 'play' : 'pause'} disabledReason={refusal(toggle)} onClick={() => send(toggle)}>
+        {isHeld ? 'Release' : 'Hold'}
       </Button>
       <Button icon="refresh" disabledReason={refusal('rerun')} onClick={() => setIsRerunning(true)}>
         Rerun
@@ -49,7 +65,9 @@ export function Actions({ job, onTerminal }: { readonly job: Job; readonly onTer
       >
         {isCancelling ? 'Force cancel' : 'Cancel'}
       </Button>
-      {isRerunning && <RerunDialog job={job} onClose={() => setIsRerunning(false)} />}
+      {isRerunning && (
+        <RerunDialog job={job} firstId={joined?.id ?? job.id} groups={groups} onClose={() => setIsRerunning(false)} />
+      )}
     </div>
   )
 }

@@ -1,10 +1,10 @@
 import type { JSX } from 'preact'
-import { useRef, useState } from 'preact/hooks'
+import { useMemo, useRef, useState } from 'preact/hooks'
 import { isFinal, parseElementId, submittedIdOf } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { api, href, sentence, useParam, useQuery, useSession, type Query, useRoster } from '../../../lib/index.ts'
 import { Button, Card, Empty, Loaded, Notice, Page, Tabs } from '../../../ui/index.ts'
-import { shortJobId, StateBadge, SubmitWarnings } from '../common/index.ts'
+import { groupsOfRuns, shortJobId, StateBadge, SubmitWarnings, useWholeArray } from '../common/index.ts'
 import { Logs, StderrTail } from '../logs/index.ts'
 import { Actions } from './actions.tsx'
 import { Charts } from './charts.tsx'
@@ -14,6 +14,7 @@ import { Elements, OneElement } from './elements.tsx'
 import { WithHistory } from './history.tsx'
 import { LiveStats } from './live-stats.tsx'
 import { Results } from './results.tsx'
+import { Runs } from './runs.tsx'
 import { JobTerminal } from './terminal.tsx'
 import { Timeline } from './timeline.tsx'
 import { WhyItWaits } from './why.tsx'
@@ -62,6 +63,10 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
   const tab = TABS.some(({ id }) => id === chosen) ? chosen : 'overview'
   const element = parseElementId(job.id)?.element
   const name = job.name.trim() || shortJobId(job.id)
+  const runs = useWholeArray(job)
+  const joined = runs.data ?? undefined
+  const { state, status, reason } = joined ?? job
+  const groups = useMemo(() => joined?.whole?.groups ?? groupsOfRuns([job]), [joined, job])
   const panel = (): JSX.Element => {
     if (!isOwn && (tab === 'logs' || tab === 'results'))
       return (
@@ -72,15 +77,16 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
         </Card>
       )
     if (tab === 'charts') return <Charts job={job} />
-    if (tab === 'results') return <Results job={job} />
+    if (tab === 'results') return <Results job={{ ...job, state, status }} />
     if (tab === 'overview')
       return (
         <div class="stack">
           <SubmitWarnings id={job.id} />
           {job.state === 'running' && <LiveStats job={job} />}
           <WhyItWaits job={job} names={names} />
-          {isOwn && <StderrTail job={job} names={names} />}
-          {job.array && <Elements id={job.id} array={job.array} />}
+          {isOwn && <StderrTail job={job} groups={groups} names={names} />}
+          {job.array && <Elements groups={groups} />}
+          {joined?.whole && <Runs id={job.id} runs={joined.whole.runs} />}
           <Dependencies job={job} />
           <Details job={job} names={names} />
           <Units job={job} names={names} />
@@ -92,13 +98,7 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
         {(history) => <View job={one} names={names} {...history} />}
       </WithHistory>
     )
-    return job.array ? (
-      <OneElement id={job.id} array={job.array}>
-        {show}
-      </OneElement>
-    ) : (
-      show(job)
-    )
+    return job.array ? <OneElement groups={groups}>{show}</OneElement> : show(job)
   }
   return (
     <Page
@@ -106,15 +106,20 @@ function JobView({ job, query }: { readonly job: Job; readonly query: Query<Job>
       crumbs={
         element === undefined ? CRUMBS : [...CRUMBS, { label: name, href: href(['jobs', submittedIdOf(job.id)]) }]
       }
-      badge={<StateBadge state={job.state} status={job.status} />}
-      description={sentence(names.inText(job.reason))}
-      actions={<Actions job={job} onTerminal={() => setHasTerminal(true)} />}
+      badge={<StateBadge state={state} status={status} />}
+      description={sentence(names.inText(reason))}
+      actions={<Actions job={job} joined={joined} groups={groups} onTerminal={() => setHasTerminal(true)} />}
     >
       {hasTerminal && <JobTerminal job={job} names={names} onClose={() => setHasTerminal(false)} />}
       {job.isStale && (
         <Notice tone="warning" title="This may be out of date">
           The job's controller cannot be reached, so this page shows what this machine has.
           {job.staleReason && ` It waits because ${job.staleReason}.`}
+        </Notice>
+      )}
+      {runs.error && (
+        <Notice tone="warning" title="Could not look for reruns">
+          {sentence(runs.error.message)}
         </Notice>
       )}
       {job.warning && <Notice tone="warning">{sentence(names.inText(job.warning.text))}</Notice>}

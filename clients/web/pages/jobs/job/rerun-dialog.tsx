@@ -1,21 +1,32 @@
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { RerunReply } from '../../../../../aem/commands/launch/index.ts'
-import { isFinal } from '../../../../../aem/protocol/index.ts'
+import { hasElement, indexesOf, isFinal } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { href, navigate, plural, useQuery } from '../../../lib/index.ts'
 import { Checkbox, FormDialog, Loaded, TextField, toast } from '../../../ui/index.ts'
-import { runJobAction, setSubmitWarnings, SubmitKey, Warnings } from '../common/index.ts'
+import { runJobAction, setSubmitWarnings, SubmitKey, Warnings, type RunGroup } from '../common/index.ts'
 import { Source } from './source.tsx'
 
+interface Props {
+  readonly job: Job
+  /** The first run of an array, which has all elements. */
+  readonly firstId: string
+  readonly groups: readonly RunGroup[]
+  readonly onClose: () => void
+}
+
 /** Shows the description that will be signed, and asks for the job's secrets, which cannot be read back. */
-export function RerunDialog({ job, onClose }: { readonly job: Job; readonly onClose: () => void }): JSX.Element {
-  const unsuccessful = job.array?.groups.filter(({ state }) => isFinal(state) && state !== 'done') ?? []
+export function RerunDialog({ job, firstId, groups, onClose }: Props): JSX.Element {
+  const unsuccessful = groups.filter(({ state }) => isFinal(state) && state !== 'done')
   const failedCount = unsuccessful.reduce((sum, { count }) => sum + count, 0)
   const [failed, setFailed] = useState(failedCount > 0)
   const [deps, setDeps] = useState(true)
   const [secrets, setSecrets] = useState<ReadonlyMap<string, string>>(new Map())
-  const request = { id: job.id, failed, deps }
+  // A partial rerun may have better settings than the first run, but can repeat only its own elements.
+  const isOwn = (index: number): boolean => job.array?.groups.some((group) => hasElement(group, index)) ?? false
+  const hasAll = job.id === firstId || (failed && unsuccessful.every((group) => indexesOf(group).every(isOwn)))
+  const request = { id: hasAll ? job.id : firstId, failed, deps }
   const submitKey = useMemo(() => new SubmitKey(), [failed, deps, secrets])
   const load = (signal?: AbortSignal): Promise<RerunReply & { warnings: readonly string[] }> =>
     runJobAction('rerun', request, signal)

@@ -77,9 +77,10 @@ export function Results({ job: { id, state, status } }: { readonly job: Job }): 
   )
   return (
     <Loaded query={query}>
-      {({ files, omissions }) => (
+      {({ files, omissions, warnings }) => (
         <div class="stack">
           <Warnings title="Not listed" lines={omissions} />
+          <Warnings title="Warnings" lines={warnings} />
           <div class="toolbar">
             <SearchBox label="Search files" placeholder="File name" value={search} onChange={setSearch} />
             <span class="muted">

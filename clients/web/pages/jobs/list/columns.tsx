@@ -1,15 +1,17 @@
 import type { JSX } from 'preact'
-import { describeEstimate, isFinal, JOB_STATES } from '../../../../../aem/protocol/index.ts'
+import { describeEstimate, JOB_STATES } from '../../../../../aem/protocol/index.ts'
 import type { JobSummary } from '../../../../../aem/service/index.ts'
 import { formatCount, UNKNOWN, type Roster } from '../../../lib/index.ts'
 import { Time, type Column } from '../../../ui/index.ts'
 import { formatAmount } from '../../machines/usage.ts'
-import { ArrayBar, Elapsed, shortJobId, StateBadge, type LiveUse } from '../common/index.ts'
+import { progressText } from '../common/whole-array.ts'
+import { activeRunsOf, ArrayBar, Elapsed, shortJobId, StateBadge, type LiveUse } from '../common/index.ts'
 
 /** Returns the list's columns. A narrow list has none for details, so a running array's bar replaces its state. */
 export function jobColumns(names: Roster, isNarrow: boolean, uses: ReadonlyMap<string, LiveUse>): Column<JobSummary>[] {
   const ownerOf = ({ owner }: JobSummary): string => names.member(owner)
-  const useOf = ({ id, state }: JobSummary): LiveUse | undefined => (state === 'running' ? uses.get(id) : undefined)
+  const useOf = (job: JobSummary): LiveUse | undefined =>
+    job.state === 'running' ? uses.get(activeRunsOf(job).at(-1)!.id) : undefined
   return [
     {
       id: 'name',
@@ -97,14 +99,12 @@ function statusOf(
   names: Roster,
 ): JSX.Element {
   if (elements) {
-    const sum = (states: readonly JobSummary['state'][]): string =>
-      formatCount(states.reduce((total, one) => total + (elements[one] ?? 0), 0))
     return (
-      <div class="jobs-progress">
+      <div class="jobs-counts">
+        <div class="small muted truncate" title={progressText(elements)}>
+          {progressText(elements)}
+        </div>
         <ArrayBar counts={elements} />
-        <span class="small muted">
-          {sum(JOB_STATES.filter(isFinal))} of {sum(JOB_STATES)}
-        </span>
       </div>
     )
   }

@@ -1,6 +1,6 @@
 import type { JobState } from '../../../../../aem/protocol/index.ts'
-import type { JobSummary } from '../../../../../aem/service/index.ts'
 import type { Roster } from '../../../lib/index.ts'
+import type { ListedJob } from '../common/whole-array.ts'
 
 const WAITING: readonly JobState[] = ['submitted', 'queued', 'held']
 const RUNNING: readonly JobState[] = ['matched', 'staging-in', 'running', 'suspended', 'staging-out']
@@ -30,21 +30,23 @@ export function stateFilterOf(text: string): StateFilter | undefined {
   )
 }
 
-export function inStates(jobs: readonly JobSummary[], states: StateFilter['states']): readonly JobSummary[] {
+export function inStates(jobs: readonly ListedJob[], states: StateFilter['states']): readonly ListedJob[] {
   return states ? jobs.filter(({ state }) => states.includes(state)) : jobs
 }
 
 /** Keeps the jobs in which every word starts the id, or is part of the name, owner, a machine or a `label=value`. */
 export function searchJobs(
-  jobs: readonly JobSummary[],
+  jobs: readonly ListedJob[],
   search: string,
   names: Pick<Roster, 'member' | 'node'>,
-): readonly JobSummary[] {
+): readonly ListedJob[] {
   const words = search.toLowerCase().match(/\S+/g)
   if (!words) return jobs
-  return jobs.filter(({ id, name, owner, nodes = [], labels }) => {
+  return jobs.filter((job) => {
+    const { name, owner, nodes = [], labels } = job
+    const runs = job.whole?.runs ?? [job]
     const pairs = Object.entries(labels).map((pair) => pair.join('='))
     const text = [name, names.member(owner), ...nodes.map(names.node), ...pairs].join(' ').toLowerCase()
-    return words.every((word) => id.startsWith(word) || text.includes(word))
+    return words.every((word) => runs.some(({ id }) => id.startsWith(word)) || text.includes(word))
   })
 }

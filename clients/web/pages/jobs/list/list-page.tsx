@@ -31,7 +31,15 @@ import {
   Tabs,
   Unanswered,
 } from '../../../ui/index.ts'
-import { JOBS_PATH, JOBS_SHOWN_MAX, liveUseByJob, NO_MEMBER, shortJobId } from '../common/index.ts'
+import {
+  activeRunsOf,
+  JOBS_PATH,
+  JOBS_SHOWN_MAX,
+  liveUseByJob,
+  NO_MEMBER,
+  shortJobId,
+  withRerunsJoined,
+} from '../common/index.ts'
 import { BulkActions } from './bulk-actions.tsx'
 import { jobColumns } from './columns.tsx'
 import { inStates, searchJobs, STATE_FILTERS, stateFilterOf, type StateFilter } from './filters.ts'
@@ -91,7 +99,7 @@ export function ListPage(): JSX.Element {
           options={[{ value: '', label: 'All owners' }, ...owners]}
         />
         <Select label="Submitted" hideLabel value={since} onChange={setSince} options={PERIODS} />
-        {chosen.length > 0 && <BulkActions jobs={chosen} />}
+        {chosen.length > 0 && <BulkActions jobs={chosen.flatMap(activeRunsOf)} />}
       </div>
       <Tabs label="State" value={filter?.id ?? ''} onChange={setState} tabs={tabs}>
         <Loaded query={query}>
@@ -135,7 +143,8 @@ function useJobs(user: string, period: string, filter: StateFilter | undefined):
     const older =
       list.isWhole || !state ? [] : (await api.get<JobList>(JOBS_PATH, { query: { ...query, state }, signal })).jobs
     // During a failover, two controllers can also list the same job.
-    return { ...list, jobs: withNamedDependencies(new Map([...list.jobs, ...older].map((job) => [job.id, job]))) }
+    const jobs = withNamedDependencies(new Map([...list.jobs, ...older].map((job) => [job.id, job])))
+    return { ...list, jobs: await withRerunsJoined(jobs, signal) }
   }
   // A long list takes megabytes, so it is refreshed less often.
   const everyMs = (last.current?.jobs.length ?? 0) > 1_000 ? 10_000 : 2_000

@@ -4,6 +4,7 @@ import { elementIdOf } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { href, useQuery, type Roster } from '../../../lib/index.ts'
 import { Button, Card, Loaded, Notice } from '../../../ui/index.ts'
+import type { RunGroup } from '../common/index.ts'
 import { failedUnitOf, hasFailed, lastLines } from './failure.ts'
 import { viewOf } from './line-view.tsx'
 import type { Line } from './log-buffer.ts'
@@ -13,14 +14,16 @@ const TITLE = 'End of standard error'
 
 interface Props {
   readonly job: Job
+  /** An array's elements. */
+  readonly groups: readonly RunGroup[]
   readonly names: Roster
 }
 
 /** Shows the last lines that a failed job wrote to stderr. For an array, it shows those of its first failed element. */
-export function StderrTail({ job, names }: Props): JSX.Element | null {
-  const group = job.array?.groups.find(hasFailed)
+export function StderrTail({ job, groups, names }: Props): JSX.Element | null {
+  const group = groups.find(hasFailed)
   const index = group && Number.parseInt(group.indexes)
-  const element = useQuery<Job>(index === undefined ? undefined : `/aem/jobs/${elementIdOf(job.id, index)}`, {
+  const element = useQuery<Job>(group && `/aem/jobs/${elementIdOf(group.run, index!)}`, {
     everyMs: 0,
   })
   const failed = job.array ? element.data : job
