@@ -82,10 +82,10 @@ function printResults(title: string, queries: readonly SimulatedQuery[]): void {
   console.log(title)
   for (const [name, figure] of Object.entries(summariseQueries(outcomes)))
     if (figure !== null) console.log(`  ${name.padEnd(16)}${JSON.stringify(figure)}`)
-  for (const { question, settledRightCount, settledCount, roundTripCount } of outcomes.filter(fallsShort))
-    console.log(`    ${settledRightCount} of ${settledCount} in ${roundTripCount} steps: ${question.where}`)
+  for (const { question, settledRightCount, settledCount, effort } of outcomes.filter(fallsShort))
+    console.log(`    ${settledRightCount} of ${settledCount} in ${effort.roundTripCount} steps: ${question.where}`)
 }
 
 function fallsShort(outcome: Outcome): boolean {
-  return !isSatisfied(outcome) || (outcome.question.count === WANTED && outcome.roundTripCount > STEP_COUNT_MAX)
+  return !isSatisfied(outcome) || (outcome.question.count === WANTED && outcome.effort.roundTripCount > STEP_COUNT_MAX)
 }

@@ -1,11 +1,11 @@
-import { parseUnitDurationMs } from '../lib/terminal/index.ts'
+import { parseUnitDurationMs, sizeFlagBytes } from '../lib/terminal/index.ts'
 import { nearest, RoostError } from '../overlay/error/index.ts'
 import { SAMPLING_ATTACKS, type AttackName } from './adversary/index.ts'
 import { compressChurn, readChurn } from './churn/index.ts'
-import { type NetworkOptions, parseLatency } from './engine/index.ts'
+import { type NetworkOptions, parseLatency, type UplinkOptions } from './engine/index.ts'
 import { matrixFileOf, readLatencyMatrix } from './latency-matrix.ts'
 import { loadDefault, moduleFileOf } from './modules.ts'
-import { readInput, readPopulation } from './population/index.ts'
+import { type Population, readInput, readPopulation } from './population/index.ts'
 import { type DiscoveryProtocol, PROTOCOL_NAMES, readProtocol, readTuning } from './protocols/index.ts'
 import { generateQueries, readQueries, readWant, type SimulatedQuery } from './queries/index.ts'
 import type { Scenario, SettingName, Settings } from './scenario/index.ts'
@@ -13,7 +13,7 @@ import { checkedScenario } from './scenario/custom.ts'
 import { LAB_SHAPE_NAMES, LAB_SHAPES, type LabShape } from './scenario/lab/shapes.ts'
 import { readReuse } from './scenario/reuse/reuse.ts'
 import { attributeWarnings, sizeWarnings, TCP_LOSS_WARNING } from './scenario/warnings.ts'
-import { parseShare } from './share.ts'
+import { parseBitRate, parseShare } from './share.ts'
 import { readingWarnings, readWorkload, syntheticWorkload } from './workload/index.ts'
 
 /** The scenario flags of `roost sim run`, with their help texts. */
@@ -26,6 +26,10 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
   speedup: { value: 'factor', help: 'replay the sessions of --churn this many times faster' },
   session: { value: 'duration', help: 'mean time until a machine leaves for good, for example 2h' },
   kill: { value: 'share@cycle', help: 'kill a share of the nodes at once, for example 0.5@10' },
+  changes: {
+    value: 'share[:names]',
+    help: 'share of the nodes that get new attributes in each cycle, for example 5% or 5%:Cores+Gpus',
+  },
   population: {
     value: 'machines',
     help: 'machine attributes: synthetic, uniform:D (D random attributes), or a FILE.csv',
@@ -48,6 +52,8 @@ export const SETTINGS: Readonly<Record<SettingName, { readonly value: string; re
     value: 'model',
     help: 'instant (the default), or tcp: new peers cost a handshake, and dead nodes are silent',
   },
+  uplink: { value: 'rate', help: 'rate at which each node can send, for example 10Mbit, or unlimited (the default)' },
+  buffer: { value: 'size', help: 'bytes that may wait for an --uplink before messages are dropped (default: 1MB)' },
   workload: { value: 'jobs', help: 'a COUNT of jobs to generate, or a FILE.swf in Standard Workload Format' },
   runtime: { value: 'duration', help: 'run time of each job, for example 10m' },
   copies: { value: 'count', help: 'replicas of each job log: 1, 3 or 5' },
@@ -111,6 +117,7 @@ export function readSettings(
     churn: speedup === undefined ? churn : compressChurn(churn, speedup),
     session: read('session', (text) => readDuration('--session', text)),
     kill: read('kill', (text) => readKill(text, cycles ?? CYCLE_COUNT_MAX)),
+    changes: read('changes', (text) => readChanges(text, population)),
     population,
     queries: read('queries', (text): readonly SimulatedQuery[] => {
       const want = readNamed('--want', () => readWant(textOf('want')))
@@ -168,6 +175,7 @@ export function readSettings(
     latency: matrix?.model ?? read('latency', (text) => readNamed('--latency', () => parseLatency(text))),
     lossShare: read('loss', (text) => readShare('--loss', text, { max: LOSS_SHARE_MAX })),
     connections: read('connections', (text) => readEither('--connections', text, 'instant', 'tcp')),
+    uplink: readUplink(textOf('uplink'), textOf('buffer')),
   }
   const otherProtocol = typeof settings.protocol === 'object' ? `--protocol ${textOf('protocol')}` : undefined
   const roostOnly = settings.start === 'established' ? '--start established' : settings.attackers && '--attackers'
@@ -284,6 +292,32 @@ function readKill(text: string, cycles: number): { readonly share: number; reado
   }
   if (kill.cycle > cycles) throw usage(`--kill: cycle ${cycle} of ${text} is after the last cycle (${cycles})`)
   return kill
+}
+
+function readChanges(text: string, population: Population | undefined): Settings['changes'] {
+  const [, share = '', list] = /^([^:]*)(?::(.*))?$/s.exec(text)!
+  const known = population?.attributeNames ?? []
+  const names = list?.split('+').map((name) => {
+    const found = known.find((other) => other.toLowerCase() === name.toLowerCase())
+    if (found !== undefined) return found
+    throw new RoostError('USAGE', `--changes: the machines have no attribute "${name}"`, {
+      hint: `join some of these with +: ${known.join(', ')}`,
+    })
+  })
+  return { share: readShare('--changes', share), names }
+}
+
+/** On a slower uplink, a single descriptor takes longer than any timeout. */
+const BITS_PER_SECOND_MIN = 1_000
+
+function readUplink(rate: string | undefined, buffer: string | undefined): UplinkOptions | undefined {
+  if (rate === undefined && buffer !== undefined) throw usage('--buffer requires --uplink')
+  const bufferBytes = sizeFlagBytes('--buffer', buffer ?? '1MB')
+  if (bufferBytes < 1) throw usage(`--buffer: "${buffer}" holds no message; use a size such as 64kB`)
+  if (rate === undefined || rate === 'unlimited') return undefined
+  const bitsPerSecond = parseBitRate(rate)
+  if (bitsPerSecond >= BITS_PER_SECOND_MIN) return { bitsPerSecond, bufferBytes }
+  throw usage(`--uplink: "${rate}" is not unlimited or a rate of at least 1kbit, such as 256kbit, 10Mbit or 1Gbit`)
 }
 
 function readAttackers(text: string): { readonly share: number; readonly attack: AttackName } {

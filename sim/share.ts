@@ -10,3 +10,9 @@ export function plainValue(text: string): number | string {
   const number = parseShare(text)
   return Number.isNaN(number) ? text : number
 }
+
+/** Parses a rate such as `10Mbit` or `10Mbps` into bits per second. Returns NaN for anything else. */
+export function parseBitRate(text: string): number {
+  const [, digits, prefix = ''] = /^(\d{1,9}(?:\.\d+)?) ?([kKmMgG]?)(?:bit|bps)$/.exec(text) ?? []
+  return Number(digits) * 1_000 ** ['', 'k', 'm', 'g'].indexOf(prefix.toLowerCase())
+}

@@ -35,13 +35,14 @@ export default defineProtocol({
           const { answers, count, resolve } = searches.get(id)
           searches.delete(id)
           const peers = [...answers.keys()].filter((peer) => answers.get(peer)).slice(0, count)
-          resolve({ peers, contactCount: answers.size - 1, roundTripCount: hops })
+          resolve({ peers })
         },
       }
       const env = host.mount(wire, handlers, () => {})
 
       return {
         storedCount: () => links.size,
+        update: (changed) => (profile = changed),
         find: ({ where, count }) =>
           new Promise((resolve) => {
             const id = env.rng.next()

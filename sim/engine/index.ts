@@ -1,5 +1,6 @@
 export { rngFor, type Purpose } from './rng.ts'
 export { ignoreEvents } from './protocol-env.ts'
+export type { Operation } from './cause.ts'
 export type { Disk } from './disk.ts'
 export { DiskTimers, diskWire } from './disk-timers.ts'
 export type { Check } from './invariants.ts'
@@ -18,6 +19,7 @@ export type { Mount, NodeHost } from './node.ts'
 export type { Codec } from './codec-mode.ts'
 export { AWAY, Simulation, type NodeOptions, type SentMessage, type SimulationOptions } from './simulation.ts'
 export type { Traffic } from './traffic.ts'
+export type { UplinkOptions, Uplinks } from './uplinks.ts'
 export {
   collectByHeapSize,
   collectEarly,

@@ -1,5 +1,6 @@
 import type { BatchMember, PeerId, Protocol } from '../../overlay/env/index.ts'
 import { RoostError } from '../../overlay/error/index.ts'
+import { type Cause, Caused, causeOfArrival } from './cause.ts'
 import { Channel } from './channel.ts'
 import { Clock, delayError, delayTicks, isDelay, TICKS_PER_MS } from './clock.ts'
 import type { RpcDispatcher } from './rpc.ts'
@@ -15,6 +16,7 @@ import { EventQueue } from './queue/queue.ts'
 import { Roster } from './roster.ts'
 import * as layout from './queue/rows.ts'
 import { unpackHashes } from './memory/hash-packing.ts'
+import { plainBytes, plainOf } from './size.ts'
 import { Trace, typeWord } from './trace.ts'
 
 const { KIND } = layout
@@ -39,6 +41,13 @@ export interface Counts {
   refused: number
   /** Bytes sent. This is an estimate in `plain` mode (see traffic.ts). */
   bytesSent: number
+}
+
+/** The payload of a departure: the event that will arrive. */
+interface Departure {
+  readonly kind: number
+  readonly to: number
+  readonly payload: unknown
 }
 
 /** Observes a run between events. */
@@ -81,8 +90,10 @@ export class Kernel {
   listenersResolve = true
   /** Whether any node has ever served RPCs. */
   usesRpc = false
-  /** Observes every payload that is sent. */
-  tap: ((wireId: string, payload: unknown, from: number, to: number) => void) | undefined
+  /** Observes the size of everything that is sent. */
+  tap: ((channel: number, bytes: number, from: number, to: number) => void) | undefined
+  /** The cause of the event being handled, until the next event. It covers the event's promise callbacks. */
+  cause: Cause | undefined
   /** The first mistake in the use of an env. It ends the run even if the protocol catches the error. */
   misuse: unknown
   readonly #channelOf = new Map<string, Channel>()
@@ -147,7 +158,41 @@ export class Kernel {
     if (!this.checkDelay('a delay', afterMs)) return
     if (afterMs <= 0) this.#checkSpin(afterMs)
     const atTicks = this.clock.nowTicks + delayTicks(afterMs)
-    this.queue.add(atTicks, kind, index, Math.abs(this.incarnations.at(index)), index, channel, payload)
+    const { cause } = this
+    const isCaused = cause !== undefined && (kind === KIND.sleep || (kind === KIND.timer && this.isFollowed(channel)))
+    const queued = isCaused ? new Caused(cause, payload) : payload
+    this.queue.add(atTicks, kind, index, Math.abs(this.incarnations.at(index)), index, channel, queued)
+  }
+
+  /** Returns whether what is now sent on a channel is part of an operation. */
+  isFollowed(channel: number): boolean {
+    return this.cause !== undefined && this.cause.operation.includes(this.channels[channel]!.wireId)
+  }
+
+  /** Counts a message towards the current operation, if it is part of one, and returns the cause of its arrival. */
+  follow(kind: number, from: number, to: number, channel: number): Cause | undefined {
+    if (!this.isFollowed(channel)) return undefined
+    return causeOfArrival(this.cause!, kind, this.channels[channel]!.wireId, from, to)
+  }
+
+  /** Sends a message, request or reply through its sender's uplink. `bytes` is the result of `measure`. */
+  send(
+    kind: number,
+    from: number,
+    to: number,
+    channel: number,
+    payload: unknown,
+    bytes: number,
+    cause: Cause | undefined,
+  ): void {
+    const carried = cause === undefined ? payload : new Caused(cause, payload)
+    const { uplinks } = this.network
+    if (uplinks === undefined) return this.transmit(kind, from, to, channel, carried)
+    const leavesAtTicks = uplinks.enqueue(from, bytes, this.clock.nowTicks)
+    if (leavesAtTicks === undefined) return void this.countSend(from, -1)
+    // As an event of the sender, a message that is still queued is lost if the sender goes down.
+    const departure: Departure = { kind, to, payload: carried }
+    this.queue.add(leavesAtTicks, KIND.departure, from, Math.abs(this.incarnations.at(from)), from, channel, departure)
   }
 
   /** Sends an event over the network, which may drop or duplicate it. */
@@ -174,14 +219,21 @@ export class Kernel {
     this.queue.add(atTicks, kind, to, Math.abs(this.incarnations.at(to)), from, channel, payload)
   }
 
-  /** Adds a payload to a channel's traffic: the value itself in `plain` mode, otherwise a packet. */
-  measure({ meter, wireId }: Channel, payload: unknown, from: number, to: number): void {
+  /**
+   * Adds a payload to a channel's traffic: the value itself in `plain` mode, otherwise a packet. Returns its size, or 0
+   * if nothing needs that.
+   */
+  measure({ meter, number }: Channel, payload: unknown, from: number, to: number): number {
     try {
-      this.tap?.(wireId, payload, from, to)
       if (this.codecMode === undefined) meter.sample(payload)
       else meter.count((payload as Packet).bytesCount)
+      if (this.tap === undefined && this.network.uplinks === undefined) return 0
+      const bytes = this.codecMode === undefined ? plainBytes(plainOf(payload)) : (payload as Packet).bytesCount
+      this.tap?.(number, bytes, from, to)
+      return bytes
     } catch (thrown) {
       this.#noteMisuse(thrown)
+      return 0
     }
   }
 
@@ -203,14 +255,17 @@ export class Kernel {
     const { queue, clock, counts, trace, incarnations } = this
     let { dueTicks } = watch
     while (queue.take(untilTicks)) {
-      const { atTicks, kind, target, incarnation, origin, channel, payload } = queue
+      const { atTicks, kind, target, incarnation, origin, channel, payload: queued } = queue
+      const isCaused = queued instanceof Caused
+      const payload = isCaused ? queued.payload : queued
+      this.cause = isCaused ? queued.cause : undefined
       clock.nowTicks = atTicks
       counts.events++
       const traced = kind === KIND.compact ? KIND.message : kind
       trace.note(atTicks | 0, traced, target, origin, this.#detail(kind, channel, payload))
       const mark = incarnations.at(target)
       if (mark === incarnation || kind === KIND.act) this.dispatch(kind, target, origin, channel, payload)
-      else if (mark === -incarnation) this.#hold(kind, target, origin, channel, payload)
+      else if (mark === -incarnation) this.#hold(kind, target, origin, channel, queued)
       else this.#miss(kind, origin, target, channel, payload)
       if (atTicks >= dueTicks) {
         if (watch.check(atTicks)) return 'watched'
@@ -229,6 +284,9 @@ export class Kernel {
       const { batch, protocols, envs } = this.channels[channel]!
       if (batch !== undefined && batch.has(target)) batch.wake(target, payload)
       else protocols[target]!.wake(payload, envs[target]!)
+    } else if (kind === KIND.departure) {
+      const departure = payload as Departure
+      this.transmit(departure.kind, target, departure.to, channel, departure.payload)
     } else {
       this.unsettled = true
       if (kind === KIND.act) (payload as () => void)()

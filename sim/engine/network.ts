@@ -4,6 +4,7 @@ import { type RngStream, rngFor } from './rng.ts'
 import { delayTicks, TICKS_PER_MS } from './clock.ts'
 import { uniformLatency, type Latency, type LatencyByIndex } from './latency.ts'
 import type { Roster } from './roster.ts'
+import { type UplinkOptions, Uplinks } from './uplinks.ts'
 
 /**
  * The round trips before a daemon can send to a new peer: TCP, two for encryption, two for admission, and one to open
@@ -23,14 +24,17 @@ export interface NetworkOptions {
    * a power cut. With `instant`, the default, connections cost nothing and a dead node refuses calls.
    */
   readonly connections?: 'instant' | 'tcp'
+  /** Limits the rate at which each node sends. Default: unlimited. */
+  readonly uplink?: UplinkOptions
 }
 
 /**
- * The simulated network. Loss is decided at send time, so a message in flight still arrives if its link is cut. The
+ * The simulated network. Loss is decided when a message leaves, so a message in flight still arrives if its link is cut. The
  * network has its own random stream.
  */
 export class Network {
   readonly connections: Connections | undefined
+  readonly uplinks: Uplinks | undefined
   readonly #rng: RngStream
   readonly #roster: Roster
   readonly #seed: number
@@ -53,6 +57,7 @@ export class Network {
     this.#roster = roster
     this.#seed = seed
     if (options.connections === 'tcp') this.connections = new Connections((from, to) => this.travelTicks(from, to))
+    this.uplinks = options.uplink && new Uplinks(options.uplink)
     this.latency = options.latency ?? uniformLatency({ minMs: 20, maxMs: 100 })
     this.lossShare = options.lossShare ?? 0
     this.duplicateShare = options.duplicateShare ?? 0

@@ -82,13 +82,11 @@ export class ProtocolEnv extends RngStream implements Env<unknown, unknown, unkn
       kernel.counts.refused++
       return
     }
-    kernel.measure(this.#channel, payload, this.#index, target)
+    const bytes = kernel.measure(this.#channel, payload, this.#index, target)
     const carried = kernel.upCount < PACKING_NODES_MIN ? payload : packHashes(payload)
-    if (target >= 0) kernel.transmit(KIND.message, this.#index, target, this.#channel.number, carried)
-    else {
-      kernel.counts.sent++
-      kernel.counts.lost++
-    }
+    const { number } = this.#channel
+    const cause = kernel.follow(KIND.message, this.#index, target, number)
+    kernel.send(KIND.message, this.#index, target, number, carried, bytes, cause)
   }
 
   sendPacked(batchIndex: number, words: Int32Array, count: number): void {

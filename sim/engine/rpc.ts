@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import type { CallEnv, CallOptions, CallWire, Crypto, PeerId, Rng, Service } from '../../overlay/env/index.ts'
 import { asRoostError, errorFromRecord, RoostError, type ErrorRecord } from '../../overlay/error/index.ts'
+import type { Cause } from './cause.ts'
 import { TICKS_PER_MS } from './clock.ts'
 import type { Kernel } from './kernel.ts'
 import type { NodeState } from './node.ts'
@@ -116,6 +117,8 @@ export class PendingPromise {
 
 /** One request and its one reply, from the caller's side. */
 class Call extends PendingPromise {
+  /** The cause of what the caller does if no reply comes. The call has then taken a step too. */
+  failureCause: Cause | undefined
   readonly #signal: CallOptions['signal']
   readonly #abort = (): void =>
     this.fail(new RoostError('CANCELLED', 'the call was cancelled; it may have taken effect', { certain: false }))
@@ -144,6 +147,8 @@ class Call extends PendingPromise {
         return
       }
     const target = kernel.find(to)
+    const cause = kernel.follow(KIND.request, node.index, target?.index ?? -1, channel)
+    this.failureCause = cause && { ...cause, askers: cause.askers?.earlier }
     if (target === undefined || !target.isUp) {
       const unreachable: CallEnd = { call: this, code: 'PEER_UNREACHABLE', certain: true, to }
       const afterMs = kernel.network.connections ? timeoutMs : Math.min(UNREACHABLE_AFTER_MS, timeoutMs)
@@ -154,8 +159,8 @@ class Call extends PendingPromise {
     const graceMs = excludesHandshake ? kernel.handshakeTicks(node.index, target.index) / TICKS_PER_MS : 0
     kernel.schedule(KIND.callEnd, node.index, timeoutMs + graceMs, channel, timeout)
     const arriving: RequestEvent = { call: this, packet }
-    kernel.measure(kernel.channels[channel]!, packet, node.index, target.index)
-    kernel.transmit(KIND.request, node.index, target.index, channel, arriving)
+    const bytes = kernel.measure(kernel.channels[channel]!, packet, node.index, target.index)
+    kernel.send(KIND.request, node.index, target.index, channel, arriving, bytes, cause)
   }
 
   protected override end(): boolean {
@@ -204,6 +209,7 @@ export class RpcDispatcher {
     else if (kind === KIND.reply) this.#conclude(payload as ReplyEvent)
     else {
       const { call, code, certain, to } = payload as CallEnd
+      this.#kernel.cause = call.failureCause
       if (call.isOpen) call.fail(new RoostError(code, `${to} ${END_MESSAGES[code]}`, { certain, data: { peer: to } }))
     }
   }
@@ -268,13 +274,14 @@ export class RpcDispatcher {
         ? { error: codecMode.pack(outcome.error, ERROR_BYTES_MAX) }
         : outcome
     const returning: ReplyEvent = { call, outcome: packed }
-    this.#kernel.measure(
+    const bytes = this.#kernel.measure(
       this.#kernel.channels[channel]!,
       'error' in packed ? packed.error : packed.reply,
       node.index,
       caller.index,
     )
-    this.#kernel.transmit(KIND.reply, node.index, caller.index, channel, returning)
+    const cause = this.#kernel.follow(KIND.reply, node.index, caller.index, channel)
+    this.#kernel.send(KIND.reply, node.index, caller.index, channel, returning, bytes, cause)
   }
 
   #conclude({ call, outcome }: ReplyEvent): void {

@@ -2,6 +2,7 @@ import assert from 'node:assert'
 import type { PeerId, Rng } from '../../overlay/env/index.ts'
 import { asRoostError, RoostError } from '../../overlay/error/index.ts'
 import { rngFor } from './rng.ts'
+import type { Operation } from './cause.ts'
 import { delayError, isDelay, TICKS_PER_MS } from './clock.ts'
 import { RpcDispatcher } from './rpc.ts'
 import { PauseBuffer, type PausedNetwork } from './pause-buffer.ts'
@@ -10,9 +11,8 @@ import { type Counts, describeTime, Kernel, type Watch } from './kernel.ts'
 import { drawPeerId } from './peer-ids.ts'
 import { Network, NODES_MAX, type NetworkOptions } from './network.ts'
 import { type Mount, type SharedNodeState, NodeState } from './node.ts'
-import { encodingMode, strictMode, type Codec, type Packet } from './codec-mode.ts'
+import { encodingMode, strictMode, type Codec } from './codec-mode.ts'
 import { KIND } from './queue/rows.ts'
-import { plainBytes, plainOf } from './size.ts'
 import type { Traffic } from './traffic.ts'
 
 export interface SimulationOptions extends NetworkOptions {
@@ -39,6 +39,8 @@ export interface SentMessage {
   readonly to: number
   /** The exact size in CBOR. */
   readonly bytes: number
+  /** Whether it is part of an operation that was passed to `follow`. */
+  readonly isFollowed: boolean
 }
 
 /** Options for `addNode`. */
@@ -119,12 +121,17 @@ export class Simulation {
 
   /** Calls a listener for everything that is sent from now on, even if the network drops it. */
   onSend(listener: (message: SentMessage) => void): void {
-    const { codecMode, tap: earlier } = this.#kernel
-    this.#kernel.tap = (wireId, payload, from, to) => {
-      earlier?.(wireId, payload, from, to)
-      const bytes = codecMode === undefined ? plainBytes(plainOf(payload)) : (payload as Packet).bytesCount
-      listener({ wireId, from, to, bytes })
+    const kernel = this.#kernel
+    const earlier = kernel.tap
+    kernel.tap = (channel, bytes, from, to) => {
+      earlier?.(channel, bytes, from, to)
+      listener({ wireId: kernel.channels[channel]!.wireId, from, to, bytes, isFollowed: kernel.isFollowed(channel) })
     }
+  }
+
+  /** Attributes the rest of the current action, and all that follows from it, to an operation. Call it inside `act`. */
+  follow(operation: Operation): void {
+    this.#kernel.cause = { operation, askers: undefined, stepCount: 0 }
   }
 
   /** Runs promise callbacks after every event from now on, for protocols that resolve promises in `receive` or `wake`. */
@@ -319,6 +326,7 @@ export class Simulation {
       throw (this.#failure = this.#asFailure(thrown))
     } finally {
       this.#running = false
+      kernel.cause = undefined
     }
   }
 
@@ -373,6 +381,7 @@ export class Simulation {
     this.#kernel.noteFault(node, FAULT.end)
     this.#kernel.rpc.leave(node, how)
     this.network.connections?.closeAll(node.index)
+    this.network.uplinks?.clear(node.index)
     node.end()
   }
 

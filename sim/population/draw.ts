@@ -1,7 +1,7 @@
 import { seededRng, type Rng } from '../../overlay/env/index.ts'
 
 /** The uses of randomness outside the engine. Each has its own streams; `story` is the scenario's. */
-export type Draw = 'machine' | 'noise' | 'query' | 'question' | 'session' | 'story' | 'job' | 'tables'
+export type Draw = 'machine' | 'noise' | 'query' | 'question' | 'session' | 'story' | 'job' | 'tables' | 'change'
 
 /**
  * Returns the random stream for one item. For a given seed, machine 12 is the same regardless of the grid's size or the
@@ -16,7 +16,17 @@ export function drawsFor(seed: number, purpose: Draw, index = 0): Rng {
   return seededRng(hash ^ (hash >>> 16))
 }
 
-const PURPOSES: readonly Draw[] = ['machine', 'noise', 'query', 'question', 'session', 'story', 'job', 'tables']
+const PURPOSES: readonly Draw[] = [
+  'machine',
+  'noise',
+  'query',
+  'question',
+  'session',
+  'story',
+  'job',
+  'tables',
+  'change',
+]
 
 /** Draws from the standard normal distribution (Box and Muller, 1958). */
 export function normal(rng: Rng): number {

@@ -1,7 +1,7 @@
 /**
  * A central index, like a collector or an information service. Machines register with one server and send it
  * heartbeats. A query fetches candidates from the server and confirms them. The server never fails and has unlimited
- * capacity, so this is a lower bound on cost, except at the server itself.
+ * CPU time, so this is a lower bound on cost, except at the server itself.
  */
 import { type CallEnv, type PeerId, sample } from '../../overlay/env/index.ts'
 import { ignoreEvents } from '../engine/index.ts'
@@ -80,32 +80,34 @@ function startIndex({ host, matches }: ServerContext, heartbeatMs: number): Pick
 
 function startMachine(node: NodeContext, heartbeatMs: number): DiscoveryNode {
   const server = node.server!
-  const registration: Registration = { type: 'register', profile: node.profile }
-  node.host.mount<Registration, undefined, never>(
+  const registration = (): Registration => ({ type: 'register', profile: node.profile })
+  const registrar = node.host.mount<Registration, undefined, never>(
     registrationWire,
     {
       start(env) {
-        env.send(server, registration)
+        env.send(server, registration())
         env.wakeAfter(env.rng.below(heartbeatMs), undefined)
       },
       wake(_timer, env) {
         env.send(server, { type: 'heartbeat' })
         env.wakeAfter(heartbeatMs, undefined)
       },
-      receive: (_from, _message, env) => env.send(server, registration),
+      receive: (_from, _message, env) => env.send(server, registration()),
     },
     ignoreEvents,
   )
   const env = node.host.serve(lookupWire, { answer: () => [] })
-  return { find: (query) => lookUp(node, env, query), storedCount: () => 1 }
+  return {
+    find: (query) => lookUp(node, env, query),
+    storedCount: () => 1,
+    update: () => registrar.send(server, registration()),
+  }
 }
 
 async function lookUp(node: NodeContext, env: CallEnv<Lookup, readonly Address[]>, query: FindRequest): Promise<Found> {
   const deadlineMs = env.nowMs + query.timeoutMs
   const results = new Confirmations(node, env, query)
-  let roundTripCount = 0
   while (results.missingCount > 0 && env.nowMs < deadlineMs) {
-    roundTripCount++
     const count = Math.ceil(results.missingCount * SPARE_FACTOR)
     const lookup = { where: query.where, count, except: [...results.seen] }
     const candidates = await env.call(node.server!, lookup, CALL_OPTIONS).catch(() => undefined)
@@ -114,5 +116,5 @@ async function lookUp(node: NodeContext, env: CallEnv<Lookup, readonly Address[]
     while (results.isWaiting) await results.changed()
     if (candidates.length < count) break
   }
-  return { peers: results.confirmed, contactCount: 1, checkCount: results.checkCount, roundTripCount }
+  return { peers: results.confirmed }
 }

@@ -35,10 +35,6 @@ export class Confirmations {
     return this.#seen
   }
 
-  get checkCount(): number {
-    return this.#seen.size - this.#queue.length
-  }
-
   /** The number of results that are missing even if all prompt requests succeed. */
   get missingCount(): number {
     return Math.max(0, this.#query.count - this.confirmed.length - this.#prompt.size)

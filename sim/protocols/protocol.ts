@@ -9,7 +9,7 @@ export interface DiscoveryProtocol<Parameter extends string = string> {
   readonly name: string
   /** Tunable numbers. `--protocol NAME:walkers=8` overrides one. */
   readonly parameters?: Readonly<Record<Parameter, ParameterRange>>
-  /** The ids of the wires that carry queries. Traffic on all others counts as upkeep. */
+  /** The ids of the wires that carry only queries. On other wires, only what a running query causes counts towards it. */
   readonly queryWires?: readonly string[]
   /** How long a query may take. Default: 10 s, as for roost. */
   readonly timeoutMs?: number
@@ -52,6 +52,7 @@ export interface ServerContext {
 }
 
 export interface NodeContext extends ServerContext {
+  /** This machine. It is replaced when the attributes change. */
   readonly profile: Profile
   /** Up to three nodes that are up now. The first node of a grid has none. */
   readonly seeds: readonly PeerId[]
@@ -71,8 +72,10 @@ export interface Profile {
 export interface DiscoveryNode {
   /** Searches for machines. It must resolve, with what it has found so far, soon after `timeoutMs` at the latest. */
   find(query: FindRequest): Promise<Found>
-  /** Returns the number of entries about other nodes in this node's tables. */
+  /** Returns the number of entries about other nodes in this node's tables, which the simulator cannot see. */
   storedCount(): number
+  /** Called when this machine's attributes have changed. `--changes` requires it. */
+  update?(profile: Profile): void
 }
 
 export interface FindRequest {
@@ -83,14 +86,14 @@ export interface FindRequest {
 }
 
 export interface Found {
-  /** The results. The run fails if one is repeated, does not match, or was down during the whole query. */
+  /** The results. The run fails if one is repeated, or was down or did not match during the whole query. */
   readonly peers: readonly PeerId[]
-  /** The number of other nodes that the search asked, not counting `checkCount`. */
-  readonly contactCount: number
-  /** The number of candidates that were asked only to confirm that they match. Default: 0. */
+  /** @deprecated Ignored: the simulator counts contacts. */
+  readonly contactCount?: number
+  /** @deprecated Ignored: the simulator counts confirmations. */
   readonly checkCount?: number
-  /** The number of sequential steps. */
-  readonly roundTripCount: number
+  /** @deprecated Ignored: the simulator counts sequential steps. */
+  readonly roundTripCount?: number
 }
 
 /** How long the baselines wait for a reply, the same as roost's searches. */

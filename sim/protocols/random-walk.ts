@@ -65,6 +65,8 @@ export const randomWalk: DiscoveryProtocol<'walkers' | 'coverage' | keyof typeof
       return {
         find: (query) => walk({ node, env, walkers, stepCountMax }, query, step(query.where, view)),
         storedCount: () => cyclon.view.length,
+        // Each shuffle carries the current profile.
+        update() {},
       }
     },
   }),
@@ -75,15 +77,14 @@ async function walk({ node, env, walkers, stepCountMax }: Walk, query: FindReque
   const results = new Confirmations(node, env, query)
   const known = new Set([env.self])
   /** Unvisited nodes, newest last, so that a walker continues from where it is and backtracks at a dead end. */
-  const frontier: { readonly peer: PeerId; readonly depth: number }[] = []
+  const frontier: PeerId[] = []
   let contactCount = 0
   let failedCount = 0
-  let roundTripCount = 0
   const steps = new Set<Promise<unknown>>()
-  const take = ({ matches, next }: Step, depth: number): void => {
+  const take = ({ matches, next }: Step): void => {
     results.add(matches)
     for (const { peer } of next) {
-      if (!known.has(peer)) frontier.push({ peer, depth: depth + 1 })
+      if (!known.has(peer)) frontier.push(peer)
       known.add(peer)
     }
   }
@@ -92,22 +93,18 @@ async function walk({ node, env, walkers, stepCountMax }: Walk, query: FindReque
     frontier.length > 0 &&
     contactCount - failedCount < stepCountMax &&
     env.nowMs < deadlineMs
-  take(first, 0)
+  take(first)
   while (!results.isComplete && (mayStep() || steps.size > 0 || results.isWaiting)) {
     while (mayStep() && steps.size < walkers) {
-      const { peer, depth } = frontier.pop()!
+      const peer = frontier.pop()!
       contactCount++
-      roundTripCount = Math.max(roundTripCount, depth)
       const step: Promise<unknown> = env
         .call(peer, query.where, CALL_OPTIONS)
-        .then(
-          (reply) => take(reply, depth),
-          () => failedCount++,
-        )
+        .then(take, () => failedCount++)
         .then(() => steps.delete(step))
       steps.add(step)
     }
     await Promise.race([...steps, results.changed()])
   }
-  return { peers: results.confirmed, contactCount, checkCount: results.checkCount, roundTripCount }
+  return { peers: results.confirmed }
 }

@@ -1,4 +1,5 @@
 /** The help that simulated grids get and real ones do not. Every report lists what applies to its run. */
+import { moduleFileOf } from '../modules.ts'
 import type { GivenSettings } from '../settings.ts'
 import type { Scenario } from './scenario.ts'
 
@@ -19,7 +20,7 @@ export const SEEDS_ASSUMPTION =
 
 /** Lists the help that a run gets, from its scenario and from its settings in force. */
 export function assumptionsOf(scenario: Scenario, settings: GivenSettings): string[] {
-  const { discovery, start, connections, queries, lookups } = settings
+  const { discovery, start, connections, queries, lookups, changes, uplink = 'unlimited', protocol = '' } = settings
   const all = [
     ...(scenario.assumptions ?? []),
     discovery === 'oracle' &&
@@ -27,9 +28,12 @@ export function assumptionsOf(scenario: Scenario, settings: GivenSettings): stri
     (discovery === 'gossip' || queries !== undefined) && SEEDS_ASSUMPTION,
     start === 'established' && 'Nodes start with the tables that an hour of gossip would have given them.',
     queries !== undefined &&
-      'Queries come from honest nodes that have been up for 10 s, and are not counted if their node fails. Attributes never change.',
+      'Queries come from honest nodes that have been up for 10 s, and are not counted if their node fails.',
+    queries !== undefined && !changes && 'Attributes never change.',
+    moduleFileOf(protocol) !== undefined &&
+      'A protocol module declares its own state per node. All other costs are measured.',
     connections !== 'tcp' && lookups === undefined && 'Connections need no handshake.',
-    'Bandwidth and CPU time are unlimited, and no node is behind NAT.',
+    `${uplink === 'unlimited' ? 'Bandwidth' : 'Downlinks'} and CPU time are unlimited, and no node is behind NAT.`,
   ]
   return [...new Set(all)].filter((text) => text !== false)
 }

@@ -36,6 +36,7 @@ export type SettingName =
   | 'speedup'
   | 'session'
   | 'kill'
+  | 'changes'
   | 'population'
   | 'queries'
   | 'constrain'
@@ -46,6 +47,8 @@ export type SettingName =
   | 'latency'
   | 'loss'
   | 'connections'
+  | 'uplink'
+  | 'buffer'
   | 'workload'
   | 'runtime'
   | 'copies'
@@ -63,6 +66,8 @@ export interface Settings {
   /** The mean time for which a machine stays, in milliseconds. */
   readonly session?: number
   readonly kill?: { readonly share: number; readonly cycle: number }
+  /** The share of the nodes whose attributes change in each cycle, and which ones do if not all. */
+  readonly changes?: { readonly share: number; readonly names: readonly string[] | undefined }
   readonly population?: Population
   readonly queries?: readonly SimulatedQuery[]
   readonly lookups?: number

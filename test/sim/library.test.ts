@@ -26,9 +26,11 @@ test('the example protocol finds every match, and its latency is exactly that of
   const { sections } = await simulate('selection', { ...SMALL, protocol: join(folder, 'flood.mjs:hops=9') })
   expect(sections['selection']).toMatchObject({
     recall: 1,
-    contacts: { mean: 19 },
     findMs: { p99: expect.closeTo(1_000) },
   })
+  // Each of the other 19 nodes answers once. All other messages are copies of the query.
+  const floodedCount = Number(sections['cost']!['messagesPerQuery']) - 19
+  expect(sections['selection']!['contacts']).toMatchObject({ mean: expect.closeTo(floodedCount, -1) })
 })
 
 test('the example scenario runs with any protocol, and its replay command names the module', async () => {
@@ -81,7 +83,7 @@ test('refuses a missing module, a scenario in place of a protocol, and a misspel
 })
 
 describe('a bug in a protocol fails the run', () => {
-  const found = (...peers: string[]): Found => ({ peers, contactCount: 0, roundTripCount: 0 })
+  const found = (...peers: string[]): Found => ({ peers })
 
   test.each<[string, (node: NodeContext, where: string) => Promise<Found>, string]>([
     ['a result that does not match', async ({ host }) => found(host.self), 'query results are live and match'],

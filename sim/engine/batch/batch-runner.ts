@@ -91,9 +91,22 @@ export class BatchRunner {
   send(from: number, batchIndex: number, words: Int32Array, count: number): void {
     const kernel = this.#kernel
     const { meter, number } = this.#channel
-    if (meter.isSampleDue()) meter.measure(this.batch.messageOf(words, 0))
     const to = this.#nodeAt(batchIndex)
-    kernel.tap?.(this.#channel.wireId, this.batch.messageOf(words, 0), from, to)
+    // A queued message may never leave, and nothing would then free its compact form.
+    if (kernel.network.uplinks !== undefined) {
+      const message = this.batch.messageOf(words, 0)
+      return kernel.send(
+        KIND.message,
+        from,
+        to,
+        number,
+        message,
+        kernel.measure(this.#channel, message, from, to),
+        undefined,
+      )
+    }
+    if (kernel.tap !== undefined) kernel.measure(this.#channel, this.batch.messageOf(words, 0), from, to)
+    else if (meter.isSampleDue()) meter.measure(this.batch.messageOf(words, 0))
     for (let copies = kernel.countSend(from, to); copies > 0; copies--)
       kernel.carry(KIND.compact, from, to, number, this.#messages.write(words, count))
   }

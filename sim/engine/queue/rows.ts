@@ -27,4 +27,6 @@ export const KIND = {
   fault: 7,
   /** A compact message of a batched protocol (see batch-runner.ts). It is traced as an ordinary message. */
   compact: 8,
+  /** A message leaves its sender's limited uplink. */
+  departure: 9,
 } as const

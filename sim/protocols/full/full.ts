@@ -41,11 +41,13 @@ export const full: DiscoveryProtocol<keyof typeof PARAMETERS> = {
     return {
       startNode(node) {
         const table = new MemberTable(catalogue)
-        node.host.mount(fullWire, new FullMembership(node, catalogue, table, parameters), ignoreEvents)
+        const membership = new FullMembership(node, catalogue, table, parameters)
+        const env = node.host.mount(fullWire, membership, ignoreEvents)
         const clock = node.host.serve(clockWire, { answer: () => undefined })
         return {
           find: (query) => find(node, table, new Confirmations(node, clock, query), query),
           storedCount: () => table.liveCount,
+          update: () => void membership.renew(env),
         }
       },
     }
@@ -56,7 +58,7 @@ async function find(node: NodeContext, table: MemberTable, results: Confirmation
   const matches = table.members().filter(({ attributes }) => node.matches(query.where, attributes))
   results.add(shuffle(matches, node.host.runtime.rng))
   while (results.isWaiting) await results.changed()
-  return { peers: results.confirmed, contactCount: 0, checkCount: results.checkCount, roundTripCount: 0 }
+  return { peers: results.confirmed }
 }
 
 class FullMembership implements Protocol<FullMessage, FullTimer, never> {
@@ -163,16 +165,18 @@ class FullMembership implements Protocol<FullMessage, FullTimer, never> {
   /** Applies changes, and returns the notices about other nodes that were new. */
   #apply({ records, dead }: Changes, from: PeerId, env: FullEnv): Changes['dead'] {
     for (const record of records) this.#table.add(record)
-    if (dead.some(({ peer, sequence }) => peer === env.self && sequence === this.#own.sequence)) this.#refute(from, env)
+    if (dead.some(({ peer, sequence }) => peer === env.self && sequence === this.#own.sequence))
+      env.send(from, { type: 'changes', ...this.renew(env) })
     return dead.filter((notice) => notice.peer !== env.self && this.#table.markDead(notice))
   }
 
-  #refute(informer: PeerId, env: FullEnv): void {
+  /** Signs and broadcasts a newer record of this node. */
+  renew(env: FullEnv): Changes {
     this.#own = this.#catalogue.sign(this.#node.profile, this.#own.sequence + 1, env)
     this.#table.add(this.#own)
     const changes = { records: [this.#own], dead: [] }
     this.#broadcast.send(changes, env)
-    env.send(informer, { type: 'changes', ...changes })
+    return changes
   }
 
   #exchange(env: FullEnv): void {

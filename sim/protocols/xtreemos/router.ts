@@ -19,8 +19,6 @@ interface Subquery {
 
 interface Result {
   readonly matches: Address[]
-  contactCount: number
-  roundTripCount: number
 }
 
 type Reply = Result | 'working'
@@ -52,8 +50,9 @@ export class Router {
 
   async find({ where, count, timeoutMs }: FindRequest): Promise<Found> {
     const deadlineMs = Math.floor(this.#env.wallMs + timeoutMs)
-    const { matches, ...cost } = await this.#search({ id: 0, where, count, slot: -1, deadlineMs })
-    return { peers: matches.map(({ peer }) => peer), ...cost }
+    const { matches } = await this.#search({ id: 0, where, count, slot: -1, deadlineMs })
+    // A machine that has moved to another cell can be reached twice.
+    return { peers: [...new Set(matches.map(({ peer }) => peer))] }
   }
 
   #answer(from: PeerId, subquery: Subquery): Promise<Reply> {
@@ -70,7 +69,7 @@ export class Router {
   async #search(query: Subquery): Promise<Result> {
     const { profile, matches } = this.#node
     const own = matches(query.where, profile.attributes) ? [addressOf(profile)] : []
-    const result: Result = { matches: own, contactCount: 0, roundTripCount: 0 }
+    const result: Result = { matches: own }
     for (const { slot, neighbours } of this.#plan(query))
       while (neighbours.length > 0 && result.matches.length < query.count && this.#env.wallMs < query.deadlineMs) {
         const count = query.count - result.matches.length
@@ -80,9 +79,7 @@ export class Router {
         const subquery = { ...query, id: this.#env.rng.next(), slot, count }
         const replies = await Promise.all(asked.map((neighbour) => this.#forward(neighbour, subquery)))
         const answers = replies.filter((reply) => reply !== undefined)
-        result.contactCount += asked.length
-        result.roundTripCount++
-        for (const answer of answers) addTo(result, answer)
+        for (const match of answers.flatMap((answer) => answer.matches)) result.matches.push(match)
         if (!isOwnCell && answers.length > 0) break
       }
     return result
@@ -120,10 +117,4 @@ export class Router {
     this.#vicinity.forget({ profile, atMs: this.#env.wallMs })
     return undefined
   }
-}
-
-function addTo(result: Result, part: Result): void {
-  for (const match of part.matches) result.matches.push(match)
-  result.contactCount += part.contactCount
-  result.roundTripCount += part.roundTripCount
 }

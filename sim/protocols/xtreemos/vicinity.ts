@@ -19,10 +19,12 @@ const SILENT_MS = 2_000
  * neighbouring cell and all nodes of its own, and sends each partner the entries that suit the partner's cells.
  */
 export class Vicinity implements Protocol<Exchange, undefined, readonly Entry[]> {
-  readonly #own: Profile
+  #own: Profile
   readonly #space: CellSpace
   readonly #parameters: Readonly<Record<'neighbours' | 'gossipMs', number>>
   readonly #slots = new Map<number, Map<PeerId, Entry>>()
+  /** The slot that holds each node. */
+  readonly #slotByPeer = new Map<PeerId, number>()
   /** The Unix time at which each node failed to answer. Older entries about it are ignored. */
   readonly #tombstones = new BoundedMap<PeerId, number>(TOMBSTONE_COUNT_MAX)
   /** The partners that have not replied yet, with the time of the request. */
@@ -54,19 +56,30 @@ export class Vicinity implements Protocol<Exchange, undefined, readonly Entry[]>
     for (const entry of entries) {
       const { peer } = entry.profile
       const slot = this.#slotOf(entry.profile)
+      const knownSlot = this.#slotByPeer.get(peer) ?? slot
+      if (entry.atMs <= (this.#slots.get(knownSlot)?.get(peer)?.atMs ?? this.#tombstones.get(peer) ?? 0)) continue
+      if (knownSlot !== slot) this.#remove(peer)
       const held = this.#slots.get(slot) ?? new Map<PeerId, Entry>()
-      if (entry.atMs <= (held.get(peer)?.atMs ?? this.#tombstones.get(peer) ?? 0)) continue
       this.#slots.set(slot, held.set(peer, entry))
+      this.#slotByPeer.set(peer, slot)
       const countMax = slot === this.#space.ownSlot ? OWN_CELL_COUNT_MAX : this.#parameters.neighbours
-      if (held.size > countMax) held.delete(oldestOf(held.values())!.peer)
+      if (held.size > countMax) this.#remove(oldestOf(held.values())!.peer)
     }
+  }
+
+  /** Moves this node to the cell of its new attributes. It then gossips as fast as a new node, to fill its slots. */
+  move(own: Profile): void {
+    const { entries } = this
+    this.#own = own
+    this.#slots.clear()
+    this.#slotByPeer.clear()
+    this.learn(entries)
+    this.#round = 0
   }
 
   /** Drops a node that did not answer at the Unix time `atMs`. */
   forget({ profile, atMs }: Entry): void {
-    const slot = this.#slotOf(profile)
-    const held = this.#slots.get(slot)
-    if (held?.delete(profile.peer) && held.size === 0) this.#slots.delete(slot)
+    this.#remove(profile.peer)
     this.#tombstones.set(profile.peer, atMs)
   }
 
@@ -116,6 +129,15 @@ export class Vicinity implements Protocol<Exchange, undefined, readonly Entry[]>
     const freshest = sameCell.sort((one, other) => other.atMs - one.atMs).splice(0, SENT_COUNT_MAX / 2)
     const random = sample(sameCell, SENT_COUNT_MAX / 2, env.rng)
     return [freshEntry(this.#own, env), ...nearest.map(([, entry]) => entry), ...freshest, ...random]
+  }
+
+  #remove(peer: PeerId): void {
+    const slot = this.#slotByPeer.get(peer)
+    if (slot === undefined) return
+    const held = this.#slots.get(slot)!
+    held.delete(peer)
+    this.#slotByPeer.delete(peer)
+    if (held.size === 0) this.#slots.delete(slot)
   }
 
   #slotOf({ attributes }: Profile): number {

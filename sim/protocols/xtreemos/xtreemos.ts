@@ -29,7 +29,11 @@ export const xtreemos: DiscoveryProtocol<'levels' | 'neighbours' | keyof typeof 
         node.host.mount(cyclonWire, cyclon, (entries) => vicinity.learn(entries))
         node.host.mount(vicinityWire, vicinity, ignoreEvents)
         const router = new Router(node, space, vicinity)
-        return { find: (query) => router.find(query), storedCount: () => cyclon.view.length + vicinity.entries.length }
+        return {
+          find: (query) => router.find(query),
+          storedCount: () => cyclon.view.length + vicinity.entries.length,
+          update: (profile) => vicinity.move(profile),
+        }
       },
     }
   },

@@ -25,14 +25,10 @@ function recovery(section: string, fault: string, style: SectionStyle): SectionS
   }
 }
 
-/** Says what a query sent. A protocol counts its own contacts, and may report none if all replies came too late. */
 function queryEffort(values: Values): string {
-  if (values['selection.contacts.mean'] !== 0) return 'A query sent {selection.contacts.mean} on average'
-  // A confirmation is a request and a reply. The margin covers rounding.
-  const confirmationMessages = 2 * Number(values['selection.contactsWithChecks.mean']) + 1e-6
-  return Number(values['cost.messagesPerQuery'] ?? 0) > confirmationMessages
-    ? 'A query caused {cost.messagesPerQuery} messages on average'
-    : 'Queries took all candidates from local tables'
+  return values['selection.contacts.mean'] === 0
+    ? 'Queries took all candidates from local tables'
+    : 'A query sent {selection.contacts.mean} on average'
 }
 
 /** The sections about queries and membership. */
@@ -134,6 +130,17 @@ export const DISCOVERY_SECTIONS: Readonly<Record<string, SectionStyle>> = {
           'cost.byProtocol.queries': 'queries',
         },
       },
+    ],
+  },
+  uplink: {
+    title: 'Uplinks',
+    labels: {
+      delayMs: ['Time in the uplink', 'ms'],
+      droppedShare: ['Messages dropped by full queues', 'share'],
+    },
+    headlines: ['uplink.delayMs.p99', 'uplink.droppedShare'],
+    findings: () => [
+      'A message took {uplink.delayMs.p50} to leave its uplink (99th percentile: {uplink.delayMs.p99}), and full queues dropped {uplink.droppedShare}.',
     ],
   },
   membership: {

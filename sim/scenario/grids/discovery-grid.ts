@@ -1,3 +1,4 @@
+import type { Attributes } from '../../../overlay/attributes/index.ts'
 import { DescriptorChecker } from '../../../overlay/descriptor/index.ts'
 import { createDiscovery, type GossipDiscovery } from '../../../overlay/discovery/index.ts'
 import { Interning, type Runtime } from '../../../overlay/env/index.ts'
@@ -106,9 +107,16 @@ export class DiscoveryGrid extends QueryGrid {
   }
 
   override async find(index: number, { where, count, timeoutMs }: FindRequest): Promise<Found> {
-    const { candidates, explanation } = await this.discoveryAt(index).find({ where, count }, { timeoutMs })
-    const { contactCount, roundTripCount, askedCount } = explanation
-    return { peers: candidates.map(({ id }) => id), contactCount, roundTripCount, checkCount: askedCount }
+    const { candidates } = await this.discoveryAt(index).find({ where, count }, { timeoutMs })
+    return { peers: candidates.map(({ id }) => id) }
+  }
+
+  override isUpkeep(wireId: string): boolean {
+    return !this.queryWires.includes(wireId)
+  }
+
+  protected override announce(index: number, attributes: Attributes): void {
+    this.discoveryAt(index).update({ attributes })
   }
 
   override storedCounts(): number[] {
@@ -138,7 +146,7 @@ export class DiscoveryGrid extends QueryGrid {
       {
         name,
         addresses: this.addressesOf(index),
-        attributes,
+        attributes: this.changes.length === 0 ? attributes : this.attributesAt(index),
         seeds: kept === undefined ? seeds : [],
         kept,
         ...this.#tuning,

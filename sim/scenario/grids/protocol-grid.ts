@@ -1,5 +1,6 @@
+import type { Attributes } from '../../../overlay/attributes/index.ts'
 import { type PeerId, shape } from '../../../overlay/env/index.ts'
-import { ExpressionCache, Live, liveWire, matches } from '../../../overlay/live/index.ts'
+import { ExpressionCache, Live, type LiveAttributes, liveWire, matches } from '../../../overlay/live/index.ts'
 import type { NodeHost } from '../../engine/index.ts'
 import { callable, checkFields } from '../../modules.ts'
 import {
@@ -9,6 +10,7 @@ import {
   type FindRequest,
   type Found,
   type NodeContext,
+  type Profile,
   CALL_OPTIONS,
   type ServerContext,
 } from '../../protocols/index.ts'
@@ -20,12 +22,7 @@ import { FIND_MS_MAX, QueryGrid } from './query-grid.ts'
 const SAMPLE_COUNT_MAX = 1_000
 /** The server has a fixed id, so that the machines draw the same ids as under any other protocol. */
 const SERVER_ID = '12D3KooWServer'.padEnd(52, '1')
-const FOUND_FIELDS = {
-  peers: shape.list(shape.peerId, WANT_ALL),
-  contactCount: shape.real,
-  roundTripCount: shape.real,
-  checkCount: shape.optional(shape.real),
-}
+const FOUND_FIELDS = { peers: shape.list(shape.peerId, WANT_ALL) }
 
 /** A grid that runs a baseline or a user's protocol. */
 export class ProtocolGrid extends QueryGrid {
@@ -34,6 +31,8 @@ export class ProtocolGrid extends QueryGrid {
   readonly #deployment: Deployment
   readonly #expressions = new ExpressionCache()
   readonly #nodes: (DiscoveryNode | undefined)[] = []
+  readonly #profiles: Profile[] = []
+  readonly #needsUpdates: boolean
   /** The server, if any. It is the simulation's first node, which shifts the machines by one. */
   #server: Pick<DiscoveryNode, 'storedCount'> | undefined
 
@@ -41,6 +40,7 @@ export class ProtocolGrid extends QueryGrid {
     const { simulation, nodesCount, settings } = context
     super(simulation, settings.population!)
     this.findMsMax = definition.timeoutMs ?? FIND_MS_MAX
+    this.#needsUpdates = (settings.changes?.share ?? 0) > 0
     this.queryWires = [liveWire.id, ...(definition.queryWires ?? [])]
     this.#deployment = definition.setup({
       nodesCount,
@@ -57,6 +57,10 @@ export class ProtocolGrid extends QueryGrid {
     const found = await this.#nodes[index]!.find(query)
     checkFields('find()', found, FOUND_FIELDS)
     return found
+  }
+
+  override isUpkeep(): boolean {
+    return false
   }
 
   override storedCounts(): number[] {
@@ -76,15 +80,26 @@ export class ProtocolGrid extends QueryGrid {
     return this.#server === undefined ? super.indexOf(id) : Math.max(-1, super.indexOf(id) - 1)
   }
 
+  protected override announce(index: number, attributes: Attributes): void {
+    const profile = { ...this.#profiles[index]!, attributes }
+    this.#profiles[index] = profile
+    this.#nodes[index]!.update?.(profile)
+  }
+
   protected override mount(index: number, host: NodeHost, drawSeeds: () => readonly Seed[]): void {
+    const profiles = this.#profiles
+    profiles[index] = { peer: host.self, addresses: this.addressesOf(index), attributes: this.attributesAt(index) }
     const node = this.#deployment.startNode({
       ...this.#contextOf(host),
-      profile: { peer: host.self, addresses: this.addressesOf(index), attributes: this.attributesAt(index) },
+      get profile() {
+        return profiles[index]!
+      },
       seeds: drawSeeds().map(({ peer }) => peer),
       server: this.#server && SERVER_ID,
       confirm: this.#serveConfirmations(index, host),
     })
-    checkFields('startNode()', node, { find: callable, storedCount: callable })
+    const update = this.#needsUpdates ? callable : shape.optional(callable)
+    checkFields('startNode()', node, { find: callable, storedCount: callable, update })
     this.#nodes[index] = node
   }
 
@@ -94,8 +109,8 @@ export class ProtocolGrid extends QueryGrid {
 
   /** Mounts roost's own service for confirming results, so that it costs every protocol the same. */
   #serveConfirmations(index: number, host: NodeHost): NodeContext['confirm'] {
-    const attributes = { static: this.attributesAt(index), dynamic: {} }
-    const live = new Live({ runtime: host.runtime, expressions: this.#expressions, measure: () => attributes })
+    const measure = (): LiveAttributes => ({ static: this.attributesAt(index), dynamic: {} })
+    const live = new Live({ runtime: host.runtime, expressions: this.#expressions, measure })
     const env = host.serve(liveWire, live)
     return async (peer, where) => {
       if (peer === host.self) return live.answer(peer, { where }).type === 'match'

@@ -15,6 +15,9 @@ const ROOST_WIRES = {
   membership: membershipWire.id,
 }
 
+/** A smaller share of unattributed messages does not distort the contacts per query. */
+const STRAY_SHARE_MAX = 0.01
+
 /**
  * Measures the encoded size of every message, in the same way for any protocol. Upkeep counts during the measured cycles.
  * Queries count until the last one ends, so that a slow protocol does not look cheap.
@@ -31,6 +34,8 @@ export class CostMetrics {
   #upkeepBytes = 0
   #queryBytes = 0
   #queryMessages = 0
+  /** The messages on the wires for queries that no query caused. */
+  #strayMessages = 0
   #takenBytes = 0
 
   constructor(simulation: Simulation, grid: QueryGrid, cycles: number) {
@@ -65,6 +70,14 @@ export class CostMetrics {
     }
   }
 
+  /** Returns a warning if the contacts per query miss part of the traffic on the wires for queries. */
+  warning(): string | false {
+    return (
+      this.#strayMessages > STRAY_SHARE_MAX * this.#queryMessages &&
+      `Contacts and round trips may be too low: ${this.#strayMessages} of ${this.#queryMessages} messages on the protocol's queryWires did not follow from a query. Send upkeep on another wire.`
+    )
+  }
+
   /** Divides roost's traffic per node and second among its protocols. */
   #byProtocol(): Record<string, number | null> {
     const upkeep = Object.entries(ROOST_WIRES).map(([name, id]) => [name, this.#wireBytes.get(id) ?? 0] as const)
@@ -72,8 +85,9 @@ export class CostMetrics {
     return Object.fromEntries(parts.map(([name, bytes]) => [name, ratio(bytes, this.#nodeSeconds)]))
   }
 
-  #count({ wireId, from, to, bytes }: SentMessage, isReceived: boolean): void {
-    if (this.#grid.queryWires.includes(wireId)) {
+  #count({ wireId, from, to, bytes, isFollowed }: SentMessage, isReceived: boolean): void {
+    if (isFollowed || this.#grid.queryWires.includes(wireId)) {
+      if (!isFollowed) this.#strayMessages++
       this.#queryBytes += bytes
       this.#queryMessages++
     } else if (this.#cyclesLeft > 0) {

@@ -18,6 +18,7 @@ export class MembershipMetrics {
   readonly #stride: number
   #grid: DiscoveryGrid | undefined
   #gauge: TrafficGauge | undefined
+  #lastFailureMs = Infinity
   readonly #detectMs: number[] = []
   #cycleDetectMs: number[] = []
   #falseCount = 0
@@ -39,8 +40,9 @@ export class MembershipMetrics {
     })
   }
 
-  /** Starts collecting membership metrics for a grid. */
-  begin(grid: DiscoveryGrid): void {
+  /** Starts collecting membership metrics for a grid. Failures after `lastFailureMs` appear only in the series. */
+  begin(grid: DiscoveryGrid, lastFailureMs = Infinity): void {
+    this.#lastFailureMs = lastFailureMs
     this.#grid = grid
     this.#gauge = new TrafficGauge(this.#simulation, 'membership')
   }
@@ -89,7 +91,8 @@ export class MembershipMetrics {
       if (index % this.#stride !== 0) continue
       for (const { id, state } of grid.discoveryAt(index).list()) {
         const member = grid.indexOf(id)
-        if ((state === 'alive' || state === 'suspect') && member >= 0 && !grid.isUp(member)) count++
+        const isDue = member >= 0 && !grid.isUp(member) && grid.sinceMs(member) <= this.#lastFailureMs
+        if (isDue && (state === 'alive' || state === 'suspect')) count++
       }
     }
     return count
@@ -104,7 +107,7 @@ export class MembershipMetrics {
       this.#cycleFalseCount++
     } else {
       const tookMs = this.#simulation.nowMs - grid.sinceMs(index)
-      this.#detectMs.push(tookMs)
+      if (grid.sinceMs(index) <= this.#lastFailureMs) this.#detectMs.push(tookMs)
       this.#cycleDetectMs.push(tookMs)
     }
   }

@@ -1,14 +1,15 @@
-import { type PeerId, shuffle } from '../../../overlay/env/index.ts'
+import { shuffle } from '../../../overlay/env/index.ts'
 import { asRoostError, type RoostError } from '../../../overlay/error/index.ts'
 import { mean, quantile } from '../../metrics/index.ts'
 import { describeThrown } from '../../modules.ts'
 import type { Found } from '../../protocols/index.ts'
 import { type SimulatedQuery, WANT_ALL } from '../../queries/index.ts'
 import { CYCLE_MS, STEP_COUNT, progressReporter } from '../phases/cycles.ts'
-import type { QueryGrid } from '../grids/query-grid.ts'
+import type { AttributeChange, QueryGrid } from '../grids/query-grid.ts'
 import type { ScenarioContext } from '../scenario.ts'
+import { QueryEffort } from './query-effort.ts'
 
-/** Queries are expected to find any node that has been up this long. */
+/** Queries are expected to find any node that has been up, and has matched, for this long. */
 const SETTLED_MS = 2 * CYCLE_MS
 const ASKERS_DRAWN = 8
 /** A query's timeout grows by this much per node wanted, because each match is contacted to confirm it. */
@@ -20,11 +21,8 @@ export interface Outcome {
   /** The cycle in which the query started, counting from 1. */
   readonly cycle: number
   readonly tookMs: number
-  /** The number of requests for descriptors. `roundTripCount` counts the sequential rounds. */
-  readonly contactCount: number
-  readonly roundTripCount: number
-  /** The number of candidates asked to confirm that they match. */
-  readonly checkCount: number
+  /** It keeps growing if the query's messages outlive it, as those of a flood do. */
+  readonly effort: QueryEffort
   /** The number of correct results. `wrongCount` counts those that do not match, were down or are duplicates. */
   readonly rightCount: number
   readonly wrongCount: number
@@ -128,9 +126,11 @@ export class QueryRunner {
     const aliveMs = this.#grid.sinceMs(asker)
     const isThere = (): boolean => this.#grid.isUp(asker) && this.#grid.sinceMs(asker) === aliveMs
     this.#open.add(isThere)
+    const effort = new QueryEffort(this.#grid, () => this.#open.has(isThere) && isThere())
+    this.#context.simulation.follow(effort)
     this.#grid.find(asker, { where: query.where, count: query.count, timeoutMs: this.#timeoutMs(query.count) }).then(
       (result) => {
-        this.outcomes.push(this.#score(result, query, { cycle, startedMs }))
+        this.outcomes.push(this.#score(result, query, { cycle, startedMs, effort }))
         this.#open.delete(isThere)
       },
       (thrown: unknown) => {
@@ -145,18 +145,26 @@ export class QueryRunner {
     return this.#grid.findMsMax + WANTED_MS * Math.min(wantedCount, this.#grid.upCount)
   }
 
+  /** Scores a query. A result is right if it was up, and matched, at some time during the query. */
   #score(
-    { peers, contactCount, roundTripCount, checkCount = 0 }: Found,
+    { peers }: Found,
     query: SimulatedQuery,
-    { cycle, startedMs }: { readonly cycle: number; readonly startedMs: number },
+    { cycle, startedMs, effort }: Pick<Outcome, 'cycle' | 'effort'> & { readonly startedMs: number },
   ): Outcome {
     const grid = this.#grid
+    const recent = grid.changes.slice(grid.changes.findLastIndex(({ atMs }) => atMs <= startedMs - SETTLED_MS) + 1)
+    const isMatchBefore = ({ before }: AttributeChange): boolean => query.isMatch(before)
+    const newMatches = new Set(recent.filter((change) => !isMatchBefore(change)).map(({ index }) => index))
+    const formerMatches = new Set(
+      recent.filter((change) => change.atMs >= startedMs && isMatchBefore(change)).map(({ index }) => index),
+    )
     const right = new Set<number>()
     let wrongCount = 0
     for (const peer of peers) {
-      const index = this.#rightIndex(peer, query, startedMs)
-      if (index === undefined || right.has(index)) wrongCount++
-      else right.add(index)
+      const index = grid.indexOf(peer)
+      const hasMatched = index >= 0 && (query.isMatch(grid.attributesAt(index)) || formerMatches.has(index))
+      if (hasMatched && (grid.isUp(index) || grid.sinceMs(index) >= startedMs) && !right.has(index)) right.add(index)
+      else wrongCount++
     }
     let [liveCount, liveRightCount, settledCount, settledRightCount] = [0, 0, 0, 0]
     let [expectedCount, expectedRightCount] = [0, 0]
@@ -165,6 +173,7 @@ export class QueryRunner {
       if (!grid.isUp(index) || grid.isAttacker(index)) continue
       liveCount++
       if (right.has(index)) liveRightCount++
+      if (newMatches.has(index)) continue
       const isSettled = grid.sinceMs(index) <= startedMs - SETTLED_MS
       if (!isSettled && grid.sinceMs(index) > this.#beganMs) continue
       expectedCount++
@@ -177,9 +186,7 @@ export class QueryRunner {
       question: query,
       cycle,
       tookMs: this.#context.simulation.nowMs - startedMs,
-      contactCount,
-      roundTripCount,
-      checkCount,
+      effort,
       rightCount: right.size,
       wrongCount,
       liveCount,
@@ -191,26 +198,26 @@ export class QueryRunner {
     }
   }
 
-  /** Returns a candidate's index if it matches and was up at some time during the query. */
-  #rightIndex(id: PeerId, query: SimulatedQuery, startedMs: number): number | undefined {
-    const index = this.#grid.indexOf(id)
-    if (index < 0 || !query.isMatch(this.#grid.attributesAt(index))) return undefined
-    return this.#grid.isUp(index) || this.#grid.sinceMs(index) >= startedMs ? index : undefined
-  }
-
-  /** Returns all matching nodes, up or down. Attributes never change, so each node is evaluated once. */
-  #matching(query: SimulatedQuery): readonly number[] {
-    let truth = this.#truths.get(query)
-    if (truth === undefined) this.#truths.set(query, (truth = { seenCount: 0, indices: [] }))
-    for (; truth.seenCount < this.#grid.nodesCount; truth.seenCount++)
-      if (query.isMatch(this.#grid.attributesAt(truth.seenCount))) truth.indices.push(truth.seenCount)
+  /** Returns the nodes that match now, up or down. It evaluates only the nodes that are new or have changed. */
+  #matching(query: SimulatedQuery): ReadonlySet<number> {
+    const grid = this.#grid
+    const truth = this.#truths.get(query) ?? { nodesCount: 0, changesCount: 0, indices: new Set<number>() }
+    const evaluate = (index: number): void => {
+      if (query.isMatch(grid.attributesAt(index))) truth.indices.add(index)
+      else truth.indices.delete(index)
+    }
+    for (let index = truth.nodesCount; index < grid.nodesCount; index++) evaluate(index)
+    for (const { index } of grid.changes.slice(truth.changesCount)) evaluate(index)
+    this.#truths.set(query, { ...truth, nodesCount: grid.nodesCount, changesCount: grid.changes.length })
     return truth.indices
   }
 }
 
+/** A query's matches, and how many nodes and changes they cover. */
 interface Truth {
-  seenCount: number
-  readonly indices: number[]
+  readonly nodesCount: number
+  readonly changesCount: number
+  readonly indices: Set<number>
 }
 
 /** Reports whether a query found as many nodes as it wanted, or else all settled matches. */
@@ -230,9 +237,9 @@ export function summariseQueries(outcomes: readonly Outcome[]): {
   readonly satisfied: number | null
   readonly wrong: number
 } {
-  const contacts = outcomes.map(({ contactCount }) => contactCount)
-  const asked = outcomes.map(({ contactCount, checkCount }) => contactCount + checkCount)
-  const roundTrips = outcomes.map(({ roundTripCount }) => roundTripCount)
+  const contacts = outcomes.map(({ effort }) => effort.contactCount)
+  const asked = outcomes.map(({ effort }) => effort.contactCount + effort.checkCount)
+  const roundTrips = outcomes.map(({ effort }) => effort.roundTripCount)
   const tookMs = outcomes.map((outcome) => outcome.tookMs)
   const forAll = outcomes.filter(({ question: query }) => query.count >= WANT_ALL)
   // A query with nothing to find cannot fail, so it is no evidence of success either.

@@ -2,6 +2,7 @@ import { SELECTION_DEFAULTS } from '../../../overlay/selection/index.ts'
 import { Infiltration } from '../../adversary/index.ts'
 import { quantile } from '../../metrics/index.ts'
 import { startCount } from '../phases/churn.ts'
+import { CYCLE_MS } from '../phases/cycles.ts'
 import { establish } from '../phases/established.ts'
 import { DiscoveryGrid } from '../grids/discovery-grid.ts'
 import { grow } from '../phases/growth.ts'
@@ -49,7 +50,7 @@ export class DiscoveryRun extends QueryRun<DiscoveryGrid> {
   }
 
   override async play(hooks: RunHooks = {}): Promise<void> {
-    this.membership.begin(this.grid)
+    this.membership.begin(this.grid, this.#lastTimedFailureMs())
     await super.play({
       ...hooks,
       onEnd: (cycle) => {
@@ -76,6 +77,17 @@ export class DiscoveryRun extends QueryRun<DiscoveryGrid> {
     return new CellSelectionMetrics(this.context.simulation, this.grid, this.queries)
   }
 
+  /**
+   * Returns the time of the last failure whose detection is timed. Churn continues to the end of a run, and only the
+   * quickest observers would notice its last failures.
+   */
+  #lastTimedFailureMs(): number {
+    const { simulation, settings } = this.context
+    const timedCycles = settings.cycles! - UNTIMED_CYCLES
+    const isCut = settings.churn !== undefined && timedCycles >= Math.max(UNTIMED_CYCLES, settings.kill?.cycle ?? 0)
+    return isCut ? simulation.nowMs + timedCycles * CYCLE_MS : Infinity
+  }
+
   async #grow(nodesCount: number): Promise<DiscoveryGrid> {
     await grow(this.context, this.grid, nodesCount, { ...GROWTH, isSettled: settlingOf(this.grid) })
     return this.grid
@@ -96,7 +108,7 @@ export class DiscoveryRun extends QueryRun<DiscoveryGrid> {
     )
     const isOneCell =
       grid.upCount <= (context.settings.tuning?.selection.cellCountMax ?? SELECTION_DEFAULTS.cellCountMax)
-    const routedCount = outcomes.filter(({ contactCount }) => contactCount > 0).length
+    const routedCount = outcomes.filter(({ effort }) => effort.contactCount > 0).length
     // Even in one cell, a node that has just joined asks a neighbour.
     const isLocal = isOneCell ? routedCount < outcomes.length / 2 : routedCount === 0
     context.warnIf?.(
@@ -120,6 +132,9 @@ export class DiscoveryRun extends QueryRun<DiscoveryGrid> {
     this.context.simulation.require('the grid answers queries', empty === undefined, words)
   }
 }
+
+/** The last cycles of churn, whose failures are not timed. Nearly all detections take less. */
+const UNTIMED_CYCLES = 4
 
 /** Growth parameters that model a grid that people join at their own pace. */
 export const GROWTH = { growthShare: 0.3, settleCycles: 12 }

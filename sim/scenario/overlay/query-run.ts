@@ -2,6 +2,8 @@ import type { QueryGrid } from '../grids/query-grid.ts'
 import { CostMetrics } from '../measurements/cost-metrics.ts'
 import { QueryRunner } from '../measurements/query-runner.ts'
 import { SelectionMetrics } from '../measurements/selection-metrics.ts'
+import { UplinkMetrics } from '../measurements/uplink-metrics.ts'
+import { beginChanges } from '../phases/changes.ts'
 import { beginChurn } from '../phases/churn.ts'
 import { runCycles } from '../phases/cycles.ts'
 import type { ScenarioContext, Sections } from '../scenario.ts'
@@ -15,8 +17,8 @@ export interface RunHooks {
 }
 
 /**
- * Applies the configured churn, kills and queries to a settled grid, and measures each cycle. They are drawn from the
- * scenario's random stream, which protocols never use, so every protocol meets the same events at the same times.
+ * Applies the configured churn, kills, changes and queries to a settled grid, and measures each cycle. They are
+ * drawn from random streams that protocols never use, so every protocol meets the same events at the same times.
  */
 export class QueryRun<Grid extends QueryGrid = QueryGrid> {
   readonly grid: Grid
@@ -24,6 +26,7 @@ export class QueryRun<Grid extends QueryGrid = QueryGrid> {
   protected readonly context: ScenarioContext
   #selection: SelectionMetrics | undefined
   #cost: CostMetrics | undefined
+  #uplink: UplinkMetrics | undefined
 
   constructor(context: ScenarioContext, grid: Grid) {
     this.context = context
@@ -37,9 +40,11 @@ export class QueryRun<Grid extends QueryGrid = QueryGrid> {
     const { simulation, settings } = context
     const cycles = settings.cycles!
     const churn = beginChurn(context, grid, cycles)
+    const changeSome = beginChanges(context, grid)
     const askFor = queries.planFor(cycles)
     // Measuring every message slows a run down, so it is done only for comparisons.
     if (settings.protocol !== undefined) this.#cost = new CostMetrics(simulation, grid, cycles)
+    this.#uplink = simulation.network.uplinks && new UplinkMetrics(simulation.network.uplinks)
     const selection = (this.#selection = this.measureSelection())
     await runCycles(context, {
       count: cycles,
@@ -53,7 +58,10 @@ export class QueryRun<Grid extends QueryGrid = QueryGrid> {
         askFor(cycle)
         onStart?.(cycle)
       },
-      onStep: () => churn.onStep(),
+      onStep() {
+        churn.onStep()
+        changeSome()
+      },
       onEnd: (cycle) => {
         onEnd?.(cycle)
         this.#cost?.measure()
@@ -62,6 +70,7 @@ export class QueryRun<Grid extends QueryGrid = QueryGrid> {
       },
     })
     await queries.finish()
+    context.warnIf?.(() => this.#cost?.warning() ?? false)
     if (settings.queries !== undefined) context.warnIf?.(() => emptyQueriesWarning(queries.outcomes))
   }
 
@@ -71,6 +80,7 @@ export class QueryRun<Grid extends QueryGrid = QueryGrid> {
     return {
       ...(this.#selection && { selection: this.#selection.section }),
       ...(this.#cost && { cost: this.#cost.section(outcomes.length + lostCount) }),
+      ...(this.#uplink && { uplink: this.#uplink.section }),
     }
   }
 

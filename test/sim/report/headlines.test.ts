@@ -31,6 +31,12 @@ const PAIRS: [string, SimulateOptions, SimulateOptions, { rise?: string[]; fall?
       ],
     },
   ],
+  [
+    'churn',
+    { ...QUERIES, protocol: 'full', uplink: '10Mbit' },
+    { uplink: '16kbit', buffer: '1kB' },
+    { rise: ['uplink.delayMs.p99', 'uplink.droppedShare'] },
+  ],
   ['membership', MEMBERS, { loss: 0.5 }, { rise: ['membership.detectMs.p50', 'membership.bytesPerNodePerSecond'] }],
   [
     'overlay',

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { play } from '../../../sim/play.ts'
 import { outlineOf } from '../../../sim/report/index.ts'
-import { DISCOVERY_SECTIONS } from '../../../sim/report/labels/discovery.ts'
 import { pageOf } from '../../../sim/report/page.ts'
 import { SCENARIOS } from '../../../sim/scenario/index.ts'
 
@@ -62,18 +61,4 @@ test('the report escapes user input', () => {
   expect(page).toContain('&lt;script&gt;alert(1)&lt;/script&gt;.csv')
   expect(page).not.toContain('<script')
   expect(page).not.toContain('<b>')
-})
-
-test.each([
-  ['only confirmations', 5, 10, 'local tables'],
-  ['an unknown number of messages', 5, undefined, 'local tables'],
-  ['a flood whose replies came too late', 0, 347, '{cost.messagesPerQuery} messages'],
-])('describes queries without contacts that sent %s', (_name, checksCount, messagesCount, expected) => {
-  const findings = DISCOVERY_SECTIONS['selection']!.findings!({
-    'selection.queries': 10,
-    'selection.contacts.mean': 0,
-    'selection.contactsWithChecks.mean': checksCount,
-    ...(messagesCount !== undefined && { 'cost.messagesPerQuery': messagesCount }),
-  })
-  expect(findings.at(-1)).toContain(expected)
 })

@@ -13,6 +13,22 @@ test('detections that a short run reports as due are those that a longer run add
   expect([detections! + undetected!, undetected! > 0]).toEqual([21, true])
 })
 
+test('times only the failures that a run of churn has time to detect', async () => {
+  const { sections, warnings } = await simulate('membership', {
+    nodes: 20,
+    churn: '5%',
+    kill: '10%@1',
+    loss: 0,
+    cycles: 10,
+  })
+  const { detections, series } = sections['membership'] as {
+    detections: number
+    series: { detections: number[] }
+  }
+  expect(warnings).toEqual([])
+  expect(detections).toBeLessThan(series.detections.reduce((sum, count) => sum + count))
+})
+
 test.each<[Sections, string]>([
   [{ membership: { detections: 7, undetected: 3 } }, 'detections'],
   [{ selection: { queries: 7, askersLost: 3 } }, 'queries'],
