@@ -80,6 +80,7 @@ async function run(): Promise<void> {
     runSimulator: async (simArgs) =>
       (await import('./sim/index.ts')).runSimCommand(simArgs, {
         entry: fileURLToPath(import.meta.url),
+        version: version(),
         loadCodec: () => import('./node/codec/index.ts'),
       }),
   })

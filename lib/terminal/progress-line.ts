@@ -16,14 +16,14 @@ const COLUMNS = 80
  * intervals.
  */
 export class ProgressLine {
-  readonly #output: Output
+  readonly #output: Pick<Output, 'progress'>
   readonly #isTerminal: boolean
   readonly #startMs = performance.now()
   #silentMs = SILENT_MS
   #nextMs = this.#startMs + SILENT_MS
   #isDrawn = false
 
-  constructor(output: Output) {
+  constructor(output: Pick<Output, 'json' | 'progress'>) {
     this.#output = output
     this.#isTerminal = process.stderr.isTTY && !output.json
   }

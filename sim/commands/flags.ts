@@ -11,6 +11,8 @@ export interface SimCommandHost {
   readonly loadCodec?: () => Promise<Codec>
   /** The script that Node.js runs for `roost`, with which a sweep starts its runs. Default: this process's script. */
   readonly entry?: string
+  /** The version of roost, which experiment files record. */
+  readonly version?: string
 }
 
 export interface Session extends SimCommandHost {
@@ -26,15 +28,17 @@ export interface ScenarioFlags extends GivenSettings {
   readonly codec: boolean
   readonly json: boolean
   readonly report?: string
+  readonly experiment?: string
   readonly csv?: string
   readonly dryRun?: true
   readonly force?: true
 }
 
-export function addScenarioFlags(command: Command): Command {
+export function addScenarioFlags(command: Command, alternatives = 'the path of a module'): Command {
   command
-    .argument('<scenario>', `one of ${[...SCENARIOS.keys()].join(', ')}, or the path of a module`)
+    .argument('<scenario>', `one of ${[...SCENARIOS.keys()].join(', ')}, or ${alternatives}`)
     .option('--report <file>', 'write an HTML report with plots to this file')
+    .option('--experiment <file>', 'write the YAML file with which `roost sim sweep` reproduces the results')
     .option('--dry-run', 'check the settings and estimate time and memory, without running')
     .option('--force', "run even if the estimate exceeds this machine's memory")
     .optionsGroup('Settings (write a share as 0.01 or 1%):')

@@ -2,11 +2,22 @@ import { randomBytes } from 'node:crypto'
 import type { Command } from 'commander'
 import { asRoostError } from '../../overlay/error/index.ts'
 import { checkFit, type Cost, estimateCost, LONG_MS, memoryOfMachine, roughText } from '../estimate/index.ts'
-import { play, type PlayOptions } from '../play.ts'
+import { play, type PlayOptions, type Report } from '../play.ts'
 import { documentOf, outlineOf, plotsCsv, textOf, valuesOf } from '../report/index.ts'
 import { SCENARIOS } from '../scenario/index.ts'
 import { findScenario, readCount, readNodes, readSettings, settingsInForce } from '../settings.ts'
-import { inputsOf, outcomeLine, type Run, type Task, WORKER_COMMAND } from '../sweep/index.ts'
+import {
+  experimentOf,
+  experimentText,
+  inputsOf,
+  isExperimentFile,
+  outcomeLine,
+  PHASE_MARKER,
+  type Result,
+  type Run,
+  type Task,
+  WORKER_COMMAND,
+} from '../sweep/index.ts'
 import { addScenarioFlags, examples, givenIn, modeIn, type ScenarioFlags, type SimCommandHost, usage } from './flags.ts'
 import { checkOutputs, progress, writeOutput, writePage } from './output.ts'
 
@@ -36,6 +47,8 @@ export function addRun(program: Command, host: SimCommandHost): void {
 }
 
 async function runScenario(name: string, flags: ScenarioFlags, host: SimCommandHost): Promise<void> {
+  if (isExperimentFile(name))
+    throw usage(`${name} is not a scenario; run an experiment file with \`roost sim sweep\``, 'sweep')
   const scenario = findScenario(SCENARIOS, name)
   const seed =
     flags.seed === undefined
@@ -53,7 +66,7 @@ async function runScenario(name: string, flags: ScenarioFlags, host: SimCommandH
   const least = estimateCost({ ...task, settings: { protocol: flags.protocol }, isChecked: false })
   if (least) checkFit('the run', least, memoryOfMachine(), flags.force ?? false)
   const read = readSettings(scenario, task.given, flags.dryRun ? { seed, nodesCount: 1 } : options)
-  checkOutputs({ '--report': flags.report, '--csv': flags.csv }, inputsOf(task))
+  checkOutputs({ '--report': flags.report, '--csv': flags.csv, '--experiment': flags.experiment }, inputsOf(task))
 
   const cost = estimateCost({
     ...task,
@@ -72,12 +85,17 @@ async function runScenario(name: string, flags: ScenarioFlags, host: SimCommandH
   }
 
   const report = await play(scenario, { ...options, read, progress })
-  const outline = outlineOf(report, scenario)
+  // A sweep keeps its grown grids in a directory.
+  const fixed = { nodes: String(task.nodes), ...task.given, ...(task.given.reuse && { reuse: 'grids/' }) }
+  const sweep = { scenario, axes: [], fixed, seeds: [seed], mode: task.mode }
+  const experiment = experimentOf(sweep, [{ task, outcome: resultOf(report) }], { version: host.version })
+  const outline = { ...outlineOf(report, scenario), experiment: experimentText(experiment) }
   try {
+    if (flags.experiment !== undefined) writeOutput(flags.experiment, outline.experiment)
     if (flags.csv !== undefined) writeOutput(flags.csv, plotsCsv(outline.plots))
     if (flags.report !== undefined) await writePage(flags.report, outline)
   } finally {
-    process.stdout.write(flags.json ? `${JSON.stringify(documentOf(report))}\n` : textOf(outline))
+    process.stdout.write(flags.json ? `${JSON.stringify({ experiment, ...documentOf(report) })}\n` : textOf(outline))
   }
 }
 
@@ -93,20 +111,22 @@ async function runForSweep({ key, task }: Pick<Run, 'key' | 'task'>, host: SimCo
   // The channel must not keep a run alive that awaits something that never happens.
   process.channel?.unref()
   try {
-    const options = { ...(await optionsOf(task, host)), progress: (): void => {} }
-    const {
-      sections,
-      traceHash,
-      cpuMs,
-      peakRssBytes,
-      warnings = [],
-    } = await play(findScenario(SCENARIOS, task.scenario), options)
-    process.stdout.write(outcomeLine(key, { values: valuesOf(sections), traceHash, cpuMs, peakRssBytes, warnings }))
+    const options = { ...(await optionsOf(task, host)), progress: reportPhase }
+    process.stdout.write(outcomeLine(key, resultOf(await play(findScenario(SCENARIOS, task.scenario), options))))
   } catch (thrown) {
     const { message, code } = asRoostError(thrown)
     process.stdout.write(outcomeLine(key, { error: `${message} (${code})` }))
     throw thrown
   }
+}
+
+/** Passes a progress line to the sweep, if that runs on this machine. The sweep prints warnings itself, at its end. */
+function reportPhase(text: string): void {
+  if (process.connected && !/^(replay|warning): /.test(text)) process.stdout.write(`\n${PHASE_MARKER}${text}\n`)
+}
+
+function resultOf({ sections, traceHash, cpuMs, peakRssBytes, warnings = [] }: Report): Result {
+  return { values: valuesOf(sections), traceHash, cpuMs, peakRssBytes, warnings }
 }
 
 async function optionsOf(

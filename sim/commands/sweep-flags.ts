@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { SCENARIOS } from '../scenario/index.ts'
 import { findScenario, readCount } from '../settings.ts'
-import { readAxes, RUN_COUNT_MAX, type Sweep } from '../sweep/index.ts'
+import { axisText, type Experiment, readAxes, RUN_COUNT_MAX, splitAxis, type Sweep } from '../sweep/index.ts'
 import { addScenarioFlags, examples, givenIn, modeIn, type ScenarioFlags, usage } from './flags.ts'
 
 export interface SweepFlags extends ScenarioFlags {
@@ -45,7 +45,7 @@ export function declareSweep(program: Command): Command {
     .option('--metric <name>', 'a result to lead with and plot, for example selection.findMs.p99 (repeatable)', collect)
     .option('--csv <file>', 'write the mean and interval of every result to this file')
     .option('--runs-csv <file>', "write each run's results to this file")
-  return addScenarioFlags(sweep)
+  return addScenarioFlags(sweep, 'the path of a module or an experiment file')
     .optionsGroup('Grid:')
     .option('--on-grid', 'run as an array job on your grid')
     .option('--where <expression>', 'use only nodes that match this expression')
@@ -57,6 +57,7 @@ export function declareSweep(program: Command): Command {
         'sweep churn --vary churn=0,1%,5% --vary nodes=500,2000 --seeds 5 --csv churn.csv --report churn.html',
         'sweep selection --nodes 500 --vary cellSize=32,64,128',
         'sweep selection --vary protocol=roost,xtreemos,random-walk,central --on-grid',
+        'sweep experiment.yaml --report again.html',
       ),
     )
 }
@@ -72,6 +73,27 @@ export function readSweep(name: string, flags: SweepFlags): Sweep {
   const first = readCount('--seed', flags.seed ?? '1', { min: 0, max: Number.MAX_SAFE_INTEGER - length })
   const seeds = Array.from({ length }, (_, at) => first + at)
   return { scenario, fixed, seeds, axes: readAxes(flags.vary ?? [], scenario, fixed), mode: modeIn(flags) }
+}
+
+/** Adds an experiment's settings to the flags. A flag or `--vary` replaces what the file says about the same setting. */
+export function withExperiment(flags: SweepFlags, experiment: Experiment): SweepFlags {
+  const { scenario, settings = {}, vary = {}, seed, seeds, mode, metrics } = experiment
+  const defaults: Readonly<Record<string, string>> = findScenario(SCENARIOS, scenario).settings
+  const varied = (flags.vary ?? []).map((text) => splitAxis(text).name)
+  const overridden = [...Object.keys(givenIn(flags)), ...(flags.nodes === undefined ? [] : ['nodes']), ...varied]
+  const isFree = (name: string): boolean => !overridden.includes(name)
+  // A default is left unstated, because a point to which it does not apply would refuse it.
+  const fixed = Object.entries(settings).filter(([name, text]) => isFree(name) && text !== defaults[name])
+  const axes = Object.entries(vary).filter(([name]) => isFree(name))
+  return {
+    ...Object.fromEntries(fixed),
+    ...(seed !== undefined && { seed }),
+    ...(seeds !== undefined && { seeds }),
+    ...(metrics !== undefined && { metric: metrics }),
+    ...flags,
+    ...(!flags.strict && !flags.codec && { strict: mode === 'strict', codec: mode === 'codec' }),
+    vary: [...axes.map(([name, values]) => axisText({ name, values })), ...(flags.vary ?? [])],
+  }
 }
 
 export function daemonFlagsIn(flags: SweepFlags): string[] {

@@ -4,22 +4,27 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { nearest, RoostError } from '../../overlay/error/index.ts'
-import { checkFit, LONG_MS, memoryOfMachine, roughText } from '../estimate/index.ts'
-import { declaredLabel, quantityText, textOf } from '../report/index.ts'
+import { checkFit, memoryOfMachine } from '../estimate/index.ts'
+import { declaredLabel, type Outline, quantityText, textOf } from '../report/index.ts'
 import { SCENARIOS } from '../scenario/index.ts'
 import { readCount } from '../settings.ts'
 import {
   type Capacity,
   Children,
-  countdown,
+  type Experiment,
+  experimentOf,
+  experimentText,
   forecastOf,
   forecastText,
   GridSweep,
   inputsOf,
+  isExperimentFile,
+  isReproduced,
   meansCsv,
   type Outcome,
   pointsOf,
-  pointText,
+  readExperiment,
+  reproductionWarnings,
   ResultStore,
   type Run,
   RUN_COUNT_MAX,
@@ -34,7 +39,8 @@ import {
 } from '../sweep/index.ts'
 import type { Session } from './flags.ts'
 import { checkOutputs, progress, writeOutput, writePage } from './output.ts'
-import { daemonFlagsIn, declareSweep, readSweep, type SweepFlags } from './sweep-flags.ts'
+import { daemonFlagsIn, declareSweep, readSweep, type SweepFlags, withExperiment } from './sweep-flags.ts'
+import { SweepProgress } from './sweep-progress.ts'
 
 /** The share of the free memory that runs may take by their estimates. */
 const MEMORY_SHARE = 0.8
@@ -50,6 +56,8 @@ class SweepCommand {
   readonly #session: Session
   readonly #entry: string
   readonly #sweep: Sweep
+  /** The experiment file that the sweep comes from. */
+  readonly #recorded: Experiment | undefined
   readonly #keys: RunKeys
   readonly #store: ResultStore
   readonly #capacity: Capacity
@@ -58,7 +66,10 @@ class SweepCommand {
   readonly #outcomes = new Map<Run, Outcome>()
 
   /** Validates all flags and every point, without changing anything. */
-  constructor(name: string, flags: SweepFlags, session: Session) {
+  constructor(argument: string, typed: SweepFlags, session: Session) {
+    this.#recorded = isExperimentFile(argument) ? readExperiment(argument) : undefined
+    const name = this.#recorded?.scenario ?? argument
+    const flags = this.#recorded ? withExperiment(typed, this.#recorded) : typed
     this.#flags = flags
     this.#session = session
     this.#entry = session.entry ?? realpathSync(process.argv[1]!)
@@ -77,8 +88,8 @@ class SweepCommand {
       }),
     )
     checkOutputs(
-      { '--report': flags.report, '--csv': flags.csv, '--runs-csv': flags.runsCsv },
-      points.flatMap(({ task }) => inputsOf(task)),
+      { '--report': flags.report, '--csv': flags.csv, '--runs-csv': flags.runsCsv, '--experiment': flags.experiment },
+      [...(this.#recorded ? [argument] : []), ...points.flatMap(({ task }) => inputsOf(task))],
     )
     const unknown = SCENARIOS.has(name) ? flags.metric?.find((path) => !declaredLabel(path)) : undefined
     if (unknown !== undefined) throw unknownMetric(unknown, [])
@@ -98,9 +109,14 @@ class SweepCommand {
     if (this.#flags.fresh) for (const key of keys) this.#store.remove(key)
     this.#session.interruption = RESUME_NOTE
     const children = new Children()
+    const { parallelCount } = forecastOf(pending, this.#capacity, availableParallelism())
+    const display = new SweepProgress(pending, { runCount: counts.runs, parallelCount, json: this.#flags.json })
     try {
-      await (this.#flags.onGrid ? this.#runOnGrid(pending, children) : this.#runHere(pending, children))
+      await (this.#flags.onGrid
+        ? this.#runOnGrid(pending, children, display)
+        : this.#runHere(pending, children, display))
     } finally {
+      display.end()
       children.close()
     }
     await this.#report(summarise(this.#sweep, this.#runs, this.#outcomes), counts)
@@ -127,25 +143,21 @@ class SweepCommand {
       for (const warning of checkFit('the largest run', largest, memoryOfMachine(), force)) progress(warning)
   }
 
-  async #runHere(pending: readonly Run[], children: Children): Promise<void> {
-    const leftAfter = countdown(pending)
-    let finishedCount = 0
+  async #runHere(pending: readonly Run[], children: Children, display: SweepProgress): Promise<void> {
     // Runs with the same seed would all grow the same grid at once, instead of reusing it.
     const ordered = this.#flags.reuse ? [...Map.groupBy(pending, ({ point }) => point).values()].flat() : pending
     await runPool(ordered, this.#capacity, async (run) => {
-      const outcome = await runInChild(run, this.#entry, children)
+      display.start(run)
+      const outcome = await runInChild(run, this.#entry, children, (phase) => display.notePhase(run, phase))
       // Runs that are killed because the sweep has failed are not worth reporting.
       if (children.isClosed) return outcome
       this.#keys.requireUnchanged()
-      const leftMs = leftAfter(run)
-      // The pace ignores unfinished runs, so it is misleading at first.
-      const isSteady = ++finishedCount >= 2 * this.#capacity.jobCount && leftMs >= LONG_MS
-      this.#record(run, outcome, isSteady ? `; about ${roughText(leftMs, 'ms')} left` : '')
+      this.#record(run, outcome, display)
       return outcome
     })
   }
 
-  async #runOnGrid(pending: readonly Run[], children: Children): Promise<void> {
+  async #runOnGrid(pending: readonly Run[], children: Children, display: SweepProgress): Promise<void> {
     const { where, memory, time, jobs, fresh } = this.#flags
     const job = { where, memory, time, jobCount: jobs === undefined ? undefined : this.#capacity.jobCount }
     const name = `job-${hash('sha256', JSON.stringify([job, this.#runs.map(({ key }) => key).sort()]))}`
@@ -156,24 +168,20 @@ class SweepCommand {
       folder: join(this.#store.directory, name),
       globals: daemonFlagsIn(this.#flags),
       children,
-      progress,
+      progress: (text) => display.print(text),
       onPacked: () => this.#keys.requireUnchanged(),
-      onOutcome: (run, outcome) => this.#record(run, outcome),
+      onOutcome: (run, outcome) => this.#record(run, outcome, display),
       onJob: (id) => {
         this.#session.interruption = `${RESUME_NOTE}\nthe job keeps running; stop it with \`roost cancel ${id}\``
-        progress(`following array job ${id}; if it waits, see \`roost why ${id}\``)
+        display.print(`following array job ${id}; if it waits, see \`roost why ${id}\``)
       },
     }).run()
   }
 
-  #record(run: Run, outcome: Outcome, note = ''): void {
+  #record(run: Run, outcome: Outcome, display: SweepProgress): void {
     if ('values' in outcome) this.#store.write(run.key, outcome)
     this.#outcomes.set(run, outcome)
-    const how =
-      'values' in outcome ? `done in ${roughText(outcome.cpuMs, 'ms')} of CPU time` : `failed: ${outcome.error}`
-    progress(
-      `[${this.#outcomes.size}/${this.#runs.length}] ${pointText({ ...run.point.values, seed: run.task.seed })} ${how}${note}`,
-    )
+    display.finish(run, outcome)
   }
 
   /** Writes all outputs, and then throws if any run failed. */
@@ -182,8 +190,18 @@ class SweepCommand {
     const { scenario, axes, fixed, seeds, failures, paths } = summary
     if (csv !== undefined) writeOutput(csv, meansCsv(summary))
     if (runsFile !== undefined) writeOutput(runsFile, runsCsv(summary))
-    if (report !== undefined) await writePage(report, sweepOutline(summary, { metrics, isFull: true }))
-    const outline = sweepOutline(summary, { metrics, isFull: false })
+    const finished = this.#runs.map((run) => ({ task: run.task, outcome: this.#outcomes.get(run)! }))
+    const experiment = experimentOf(this.#sweep, finished, { version: this.#session.version, metrics })
+    if (this.#flags.experiment !== undefined) writeOutput(this.#flags.experiment, experimentText(experiment))
+    const outlineOf = (isFull: boolean): Outline => {
+      const own = sweepOutline(summary, { metrics, isFull })
+      const differences = this.#recorded ? reproductionWarnings(this.#recorded, experiment) : []
+      return { ...own, warnings: [...differences, ...own.warnings], experiment: experimentText(experiment) }
+    }
+    if (report !== undefined) await writePage(report, outlineOf(true))
+    const outline = outlineOf(false)
+    const reproduced = this.#recorded && isReproduced(this.#recorded, experiment)
+    if (reproduced) progress('the results equal those that the experiment file records')
     const { findings, warnings, replay } = outline
     for (const warning of warnings) progress(`warning: ${warning}`)
     const points = summary.points.map(({ results, ...point }) => ({ runs: results.size, ...point }))
@@ -194,6 +212,8 @@ class SweepCommand {
       seeds,
       ...counts,
       replay,
+      experiment,
+      reproduced,
       findings,
       warnings,
       points,

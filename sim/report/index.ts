@@ -14,4 +14,4 @@ export {
 export { baselineNotes, documentOf, outlineOf, settingsTable } from './run-outline.ts'
 export type { Label, ReportStyle, Values } from './style.ts'
 export { textOf } from './text.ts'
-export { headlinesOf, nonFiniteWarnings, valuesOf } from './values.ts'
+export { contendersOf, headlinesOf, nonFiniteWarnings, valuesOf } from './values.ts'

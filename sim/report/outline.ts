@@ -18,6 +18,8 @@ export interface Outline {
   readonly plots: readonly PlotData[]
   readonly tables: readonly Table[]
   readonly replay: string
+  /** The text of the experiment file that reproduces the report. */
+  readonly experiment?: string
 }
 
 /** Rows that start with their label. Without `columns`, each has one value. */

@@ -14,6 +14,7 @@ export function pageOf({
   plots,
   tables,
   replay,
+  experiment,
 }: Outline): string {
   return `<!doctype html>
 <html lang="en">
@@ -48,10 +49,16 @@ ${plots.slice(1).map(figureOf).join('\n')}
 <div class="tables">
 ${tables.map(tableOf).join('\n')}
 </div>
+${experiment ? experimentSection(experiment) : ''}
 </main>
 </body>
 </html>
 `
+}
+
+function experimentSection(text: string): string {
+  const link = `<a download="experiment.yaml" href="data:application/yaml;charset=utf-8,${encodeURIComponent(text)}">Download it</a>`
+  return `<h2>Experiment file</h2><p>${link}, and run <code>roost sim sweep experiment.yaml</code>.</p><pre>${escapeHtml(text)}</pre>`
 }
 
 function listOf(findings: readonly string[]): string {
@@ -122,6 +129,7 @@ h1 { margin-bottom: 0; overflow-wrap: anywhere; }
 h2 { margin-top: 2rem; border-bottom: 1px solid var(--line); padding-bottom: 0.3rem; }
 h3 { font-size: 1rem; margin: 0 0 0.5rem; }
 code { background: var(--soft); padding: 0.15em 0.4em; overflow-wrap: anywhere; }
+pre { background: var(--soft); padding: 0.6rem 0.9rem; overflow-x: auto; }
 table { width: 100%; border-collapse: collapse; margin: 1rem 0; font-variant-numeric: tabular-nums; }
 caption { text-align: left; font-weight: 600; padding-bottom: 0.3rem; }
 th, td { text-align: left; padding: 0.15rem 1.5rem 0.15rem 0; border-bottom: 1px solid var(--line); font-weight: 400; vertical-align: top; }

@@ -11,7 +11,7 @@ const LEVELS = '▁▂▃▄▅▆▇█'
 
 /** Renders a report for a terminal. */
 export function textOf(outline: Outline): string {
-  const { title, warnings, findings, headlines, notes, assumptions, plots, tables, replay } = outline
+  const { title, warnings, findings, headlines, notes, assumptions, plots, tables, replay, experiment } = outline
   const series = plots.filter(({ kind }) => kind === 'series')
   const bars = plots.filter(
     ({ kind, points }) =>
@@ -28,6 +28,9 @@ export function textOf(outline: Outline): string {
     ...tables.map(tableText),
     assumptions.length > 0 ? `${ASSUMPTIONS_TITLE}\n${listText(assumptions)}` : '',
     wrap(notes.join(' ')),
+    experiment
+      ? `Experiment file, for \`roost sim sweep experiment.yaml\`\n${experiment.trimEnd().replaceAll(/^/gm, '  ')}`
+      : '',
     `To repeat: ${replay}`,
   ]
   return `${printable(blocks.filter((block) => block !== '').join('\n\n'))}\n`

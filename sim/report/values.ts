@@ -60,11 +60,23 @@ export function leadingSections(paths: readonly string[]): string[] {
 
 /** Chooses the headline results among the paths that have a number. */
 export function headlinesOf(paths: readonly string[], style: ReportStyle = {}): string[] {
+  return allHeadlinesOf(paths, style).slice(0, style.headlines?.length || HEADLINE_COUNT_MAX)
+}
+
+/** Lists the results among which a sweep looks for its largest effects. */
+export function contendersOf(paths: readonly string[], style: ReportStyle = {}): string[] {
+  // Only runs with `--protocol` measure their total traffic.
+  const traffic = paths.includes('cost.sentBytesPerNodePerSecond') ? [] : ['selection.bytesPerNodePerCycle']
+  const more = style.headlines ? [] : ['selection.findMs.p99', ...traffic].filter((path) => paths.includes(path))
+  return [...new Set([...allHeadlinesOf(paths, style), ...more])]
+}
+
+function allHeadlinesOf(paths: readonly string[], style: ReportStyle): readonly string[] {
   const ofSection = (section: string): readonly string[] => {
     const { labels, headlines = [] } = styleOf(section)
     return labels ? headlines : paths.filter((path) => sectionOf(path) === section)
   }
   const wanted = style.headlines ?? leadingSections(paths).flatMap(ofSection)
   const present = [...new Set(wanted)].filter((path) => paths.includes(path))
-  return (present.length > 0 ? present : paths).slice(0, style.headlines?.length || HEADLINE_COUNT_MAX)
+  return present.length > 0 ? present : paths
 }

@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import { parseLongDurationMs } from '../../lib/terminal/index.ts'
 import { capitalised, type Label, lowered } from '../report/index.ts'
-import { plainValue } from '../share.ts'
+import { parseBitRate, plainValue } from '../share.ts'
 import type { Axis, Point } from './plan.ts'
 
 /** The labels of the settings, with the unit of their numeric values. */
@@ -21,6 +21,8 @@ const LABELS: Readonly<Partial<Record<string, Label>>> = {
   attackers: ['Attackers', '%'],
   latency: ['Message delay', ''],
   loss: ['Message loss', '%'],
+  changes: ['Attribute changes', '% per cycle'],
+  uplink: ['Uplink', 'Mbit/s'],
   workload: ['Workload', 'jobs'],
   faults: ['Fault rate', '% per cycle'],
   cellSize: ['Cell size', 'nodes'],
@@ -33,7 +35,15 @@ const LABELS: Readonly<Partial<Record<string, Label>>> = {
 }
 
 export function isNumeric({ name, values }: Axis): boolean {
+  if (name === 'uplink') return values.every((value) => parseBitRate(value) > 0)
   return isDuration(name) || values.every((value) => typeof plainValue(value) === 'number')
+}
+
+/** Returns an axis's values, in ascending order if they are numeric. */
+export function orderedValues(axis: Axis): readonly string[] {
+  return isNumeric(axis)
+    ? axis.values.toSorted((one, other) => axisNumber(axis, one) - axisNumber(axis, other))
+    : axis.values
 }
 
 export function axisLabel(axis: Axis): Label {
@@ -43,6 +53,7 @@ export function axisLabel(axis: Axis): Label {
 
 /** Returns a numeric value in the unit of its axis. */
 export function axisNumber({ name }: Axis, value: string): number {
+  if (name === 'uplink') return parseBitRate(value) / 1e6
   if (isDuration(name)) return parseLongDurationMs(value)! / 3_600_000
   return Number((Number(plainValue(value)) * (isPercent(name) ? 100 : 1)).toPrecision(12))
 }

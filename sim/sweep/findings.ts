@@ -1,31 +1,37 @@
-import { marginOf, meanInterval } from '../metrics/index.ts'
+import { marginOf } from '../metrics/index.ts'
 import { capitalised, labelOf, lowered, quantityText, rangeText } from '../report/index.ts'
-import { axisLabel, axisNumber, isNumeric, pointName, valueText } from './axes.ts'
-import type { Axis, Point } from './plan.ts'
+import { axisLabel, isNumeric, pointName, valueText } from './axes.ts'
+import type { Comparison, Effect } from './effects.ts'
 import type { PointSummary, Summary } from './summary.ts'
 
-/** The limit on the comparisons per axis. */
-const COMPARISON_COUNT_MAX = 4
+/** The limit on the results that a finding names as raised, and on those that it names as lowered. */
+const NAMED_COUNT_MAX = 2
 
-interface Change {
-  readonly isHigher: boolean
-  readonly text: string
-}
-
-/**
- * Says what each varied setting changed. It compares the extremes of a numeric setting, or each other value with the
- * first. The remaining settings stay at their largest or first value, because an average over them describes no run.
- */
-export function findingsOf(summary: Summary, headlines: readonly string[]): string[] {
-  const { axes, points, seeds, failures } = summary
-  const varied = axes.filter(({ values }) => values.length > 1)
-  const compared = varied.flatMap((axis) => compareAlong(axis, varied, summary, headlines))
+/** Says what each varied setting changed most, and then how the two leading headlines ranged. */
+export function findingsOf(
+  summary: Summary,
+  comparisons: readonly Comparison[],
+  headlines: readonly string[],
+): string[] {
+  const { points, seeds, failures } = summary
+  const compared = comparisons.map((comparison) => describeComparison(comparison, summary))
   const sentences = [
     failures.length > 0 &&
       `${failures.length} of ${points.length * seeds.length} runs failed and are left out, which may bias the means.`,
-    ...(compared.length > 0 ? [...describeRange(summary, headlines), ...compared] : describePoint(summary, headlines)),
+    ...(compared.length > 0 ? [...compared, ...describeRange(summary, headlines)] : describePoint(summary, headlines)),
   ]
   return sentences.filter((sentence) => sentence !== false)
+}
+
+/**
+ * Returns the effects that a finding names: the largest in each direction, which shows a trade-off. Results with the
+ * same unit mostly tell the same story, so only the largest of them counts.
+ */
+export function namedEffects({ effects }: Comparison, { scenario }: Summary): Effect[][] {
+  const unitOf = ({ path }: Effect): string => labelOf(path, scenario.report)[1]
+  return [...Map.groupBy(effects, ({ before, after }) => after > before).values()].map((own) =>
+    [...Map.groupBy(own, unitOf).values()].map(([largest]) => largest!).slice(0, NAMED_COUNT_MAX),
+  )
 }
 
 /** Lists the warnings of all runs. Those that differ only in their counts appear once, with the points that had them. */
@@ -75,58 +81,21 @@ function describePoint(summary: Summary, headlines: readonly string[]): string[]
   return [`The means over ${quantityText(point.results.size, 'seeds')}${where} were: ${listOf(means) || 'none'}.`]
 }
 
-function compareAlong(axis: Axis, varied: readonly Axis[], summary: Summary, headlines: readonly string[]): string[] {
-  const others = varied.filter((other) => other !== axis)
-  const held: Point['values'] = Object.fromEntries(
-    others.map((other) => [other.name, ordered(other).at(isNumeric(other) ? -1 : 0)!]),
+function describeComparison(comparison: Comparison, summary: Summary): string {
+  const { axis, others, first, second } = comparison
+  const context = others.length > 0 ? `with ${pointName(others, first.values)}, ` : ''
+  const [from, to] = [first, second].map(({ values }) => valueText(axis, values[axis.name]!))
+  const cause = `${isNumeric(axis) ? 'increasing' : 'changing'} the ${lowered(axisLabel(axis)[0])} from ${from} to ${to}`
+  const describe = ({ path, before, after }: Effect): string => {
+    const [words, unit] = labelOf(path, summary.scenario.report)
+    return `${lowered(words)} from ${rangeText(before, after, unit)}`
+  }
+  const effects = namedEffects(comparison, summary).map(
+    (own) => `${own[0]!.after > own[0]!.before ? 'raised' : 'lowered'} ${listOf(own.map(describe))}`,
   )
-  const [first, ...rest] = ordered(axis).flatMap((value) =>
-    summary.points.filter(
-      ({ values, results }) =>
-        results.size > 0 && values[axis.name] === value && others.every(({ name }) => values[name] === held[name]),
-    ),
+  return capitalised(
+    `${context}${cause} ${effects.join(', and ') || 'changed no headline result significantly; more seeds may reveal a difference'}.`,
   )
-  if (first === undefined) return []
-  const context = others.length > 0 ? `with ${pointName(others, held)}, ` : ''
-  return (isNumeric(axis) ? rest.slice(-1) : rest.slice(0, COMPARISON_COUNT_MAX)).map((second) => {
-    const [from, to] = [first, second].map(({ values }) => valueText(axis, values[axis.name]!))
-    const cause = `${isNumeric(axis) ? 'increasing' : 'changing'} the ${lowered(axisLabel(axis)[0])} from ${from} to ${to}`
-    const changes = headlines.flatMap((path) => changeOf(path, first, second, summary) ?? [])
-    // Naming the leading result in each direction keeps the sentence short, and still shows a trade-off.
-    const effects = [...Map.groupBy(changes, ({ isHigher }) => isHigher)].map(
-      ([isHigher, [leading]]) => `${isHigher ? 'raised' : 'lowered'} ${leading!.text}`,
-    )
-    return capitalised(
-      `${context}${cause} ${effects.join(', and ') || 'changed no headline result significantly; more seeds may reveal a difference'}.`,
-    )
-  })
-}
-
-/** Describes how a result differs between two points, if a t-test on the differences by seed is significant. */
-function changeOf(
-  path: string,
-  first: PointSummary,
-  second: PointSummary,
-  { seeds, scenario }: Summary,
-): Change | undefined {
-  const pairs = seeds.flatMap((seed) => {
-    const [before, after] = [first, second].map(({ results }) => results.get(seed)?.values[path])
-    return typeof before === 'number' && typeof after === 'number' ? [{ before, after }] : []
-  })
-  const { mean, low, high } = meanInterval(pairs.map(({ before, after }) => after - before))
-  if (seeds.length === 1 ? mean === 0 : (low ?? 0) <= 0 && (high ?? 0) >= 0) return undefined
-  const [words, unit] = labelOf(path, scenario.report)
-  // Use only the paired seeds, or a failed run could reverse the direction.
-  const before = meanInterval(pairs.map((pair) => pair.before)).mean
-  const after = meanInterval(pairs.map((pair) => pair.after)).mean
-  if (quantityText(before, unit) === quantityText(after, unit)) return undefined
-  return { isHigher: after > before, text: `${lowered(words)} from ${rangeText(before, after, unit)}` }
-}
-
-function ordered(axis: Axis): readonly string[] {
-  return isNumeric(axis)
-    ? axis.values.toSorted((one, other) => axisNumber(axis, one) - axisNumber(axis, other))
-    : axis.values
 }
 
 function listOf(items: readonly string[]): string {

@@ -34,16 +34,3 @@ export function forecastText(forecast: Forecast, isOnGrid: boolean): string {
     : `${roughText(timeMs, 'ms')} and ${roughText(memoryBytes, 'bytes')} of memory, with ${quantityText(parallelCount, 'runs')} at a time`
   return `estimate: about ${cost}${unknownCount > 0 ? `, plus the time of ${quantityText(unknownCount, 'runs')} of modules` : ''}`
 }
-
-/** Returns a function to call after each run. It estimates the remaining time from the pace so far. */
-export function countdown(runs: readonly Run[]): (finished: Run) => number {
-  const isKnown = runs.every(({ point }) => point.cost)
-  const weightOf = ({ point, task }: Run): number => (isKnown ? point.cost!.timeMs : task.nodes)
-  const total = runs.reduce((sum, run) => sum + weightOf(run), 0)
-  const startedMs = performance.now()
-  let done = 0
-  return (finished) => {
-    done += weightOf(finished)
-    return ((performance.now() - startedMs) * (total - done)) / done
-  }
-}

@@ -1,5 +1,5 @@
 import type { Children } from './child.ts'
-import { failure, type Outcome, parseOutcome, type Run } from './outcome.ts'
+import { failure, type Outcome, parseOutcome, PHASE_MARKER, type Run } from './outcome.ts'
 import type { Point } from './plan.ts'
 
 /** The hidden command that performs one run of a sweep. */
@@ -44,12 +44,20 @@ export async function runPool(
 }
 
 /** Performs a run in a process of its own, because a simulation changes V8's settings and may exhaust its heap. */
-export async function runInChild({ key, task }: Run, entry: string, children: Children): Promise<Outcome> {
+export async function runInChild(
+  { key, task }: Run,
+  entry: string,
+  children: Children,
+  onPhase: (text: string) => void,
+): Promise<Outcome> {
   const flags = /max.old.space.size/.test(process.env['NODE_OPTIONS'] ?? '') ? [] : [HEAP_FLAG]
   let outcome: Outcome | undefined
   const { status, stderr } = await children.run(
     [...flags, entry, 'sim', WORKER_COMMAND, JSON.stringify({ key, task })],
-    (line) => (outcome ??= parseOutcome(key, line)),
+    (line) => {
+      if (line.startsWith(PHASE_MARKER)) onPhase(line.slice(PHASE_MARKER.length))
+      else outcome ??= parseOutcome(key, line)
+    },
   )
   const how = typeof status === 'number' ? `exited with ${status}` : `was killed by ${status}`
   return outcome ?? failure(`the process ${how}${status === 'SIGKILL' ? ', possibly for lack of memory' : ''}`, stderr)

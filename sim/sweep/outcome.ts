@@ -19,6 +19,8 @@ export type Outcome = Result | { readonly error: string }
 
 /** Starts the line with a worker's outcome and names its format. A researcher's module may print other lines. */
 const MARKER = 'roost-sweep-result/1 '
+/** Starts a line in which a local worker says how far its run is. */
+export const PHASE_MARKER = 'roost-sweep-phase '
 /** Only the end of a worker's output is kept. */
 export const OUTPUT_CHARS_MAX = 1_000_000
 const ERROR_CHARS_MAX = 2_000

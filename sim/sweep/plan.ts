@@ -79,7 +79,12 @@ export function readAxes(texts: readonly string[], scenario: Scenario, fixed: Sw
   return axes
 }
 
-function splitAxis(text: string): { readonly name: string; readonly values: string[] | undefined } {
+/** Formats an axis as the value of `--vary`. */
+export function axisText({ name, values }: Axis): string {
+  return `${name}=${values.map((value) => value.replaceAll(',', '\\,')).join()}`
+}
+
+export function splitAxis(text: string): { readonly name: string; readonly values: string[] | undefined } {
   const [, name = '', list] = /^(?:--)?([^=]+?)\s*=(.*)$/s.exec(text) ?? []
   return { name, values: list?.split(/(?<!\\),/).map((value) => value.replaceAll('\\,', ',').trim()) }
 }
@@ -134,6 +139,18 @@ export function pointsOf({ scenario, axes, fixed, seeds, mode }: Sweep): Point[]
       throw cause
     }
   })
+}
+
+/** Returns the settings that are the same in all runs, including defaults. */
+export function sharedSettings({ scenario, axes, fixed }: Sweep): Record<string, string> {
+  const isVaried = (flag: string): boolean => axes.some(({ name }) => name === flag)
+  const settings = Object.entries({
+    // Each shape has its own size.
+    ...(!isVaried('shape') && { nodes: String(readNodes(scenario, undefined, fixed)) }),
+    ...settingsInForce(scenario, fixed),
+    ...fixed,
+  })
+  return Object.fromEntries(settings.filter(([flag]) => !isVaried(flag)))
 }
 
 /** Formats settings as `churn=0.01 nodes=500`. */

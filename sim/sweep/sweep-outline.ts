@@ -1,8 +1,10 @@
 import { marginOf } from '../metrics/index.ts'
+import { moduleFileOf } from '../modules.ts'
 import { shellWord } from '../../overlay/error/index.ts'
 import {
   baselineNotes,
   commonScale,
+  contendersOf,
   headlinesOf,
   labelOf,
   numberText,
@@ -17,10 +19,11 @@ import {
   titleOf,
 } from '../report/index.ts'
 import { assumptionsOf } from '../scenario/assumptions.ts'
-import { readNodes, settingsInForce } from '../settings.ts'
+import { settingsInForce } from '../settings.ts'
 import { axisLabel, axisNumber, isNumeric, pointName, valueText } from './axes.ts'
-import { findingsOf, warningsOf } from './findings.ts'
-import { type Axis, pointText } from './plan.ts'
+import { comparisonsOf } from './effects.ts'
+import { findingsOf, namedEffects, warningsOf } from './findings.ts'
+import { type Axis, axisText, pointText, sharedSettings } from './plan.ts'
 import type { Summary } from './summary.ts'
 
 /** A plot with more lines is split, so that each line has its own colour and marker. */
@@ -31,23 +34,24 @@ export function sweepOutline(
   summary: Summary,
   { metrics, isFull }: { readonly metrics: readonly string[]; readonly isFull: boolean },
 ): Outline {
-  const { scenario, points, seeds, paths, axes, fixed, failures } = summary
-  const chosen = headlinesOf(paths, metrics.length > 0 ? { headlines: metrics } : scenario.report)
-  const comparesProtocols = metrics.length === 0 && axes.some(({ name }) => name === 'protocol')
-  const headlines = comparesProtocols ? comparable(chosen) : chosen
-  const plots = headlines.flatMap((path) => plotsOf(path, summary))
-  const settings = Object.entries({
-    // Each shape has its own size.
-    ...(axes.every(({ name }) => name !== 'shape') && { nodes: String(readNodes(scenario, undefined, fixed)) }),
-    ...settingsInForce(scenario, fixed),
-    ...fixed,
-  })
+  const { scenario, points, seeds, paths, fixed, failures } = summary
+  const isChosen = metrics.length > 0
+  const style = isChosen ? { headlines: metrics } : scenario.report
+  const comparisons = comparisonsOf(
+    summary,
+    isChosen ? headlinesOf(paths, style) : comparable(contendersOf(paths, style), summary),
+  )
+  const named = comparisons.flatMap((comparison) => namedEffects(comparison, summary).flat())
+  const largest = named.sort((one, other) => other.factor - one.factor).map(({ path }) => path)
+  const usual = isChosen ? headlinesOf(paths, style) : comparable(headlinesOf(paths, style), summary)
+  const headlines = [...new Set([...usual, ...largest])]
+  const plots = (isChosen ? usual : [...new Set([...largest, ...usual])]).flatMap((path) => plotsOf(path, summary))
   const sections = isFull ? [...Map.groupBy(paths, sectionOf)] : []
   return {
     title: `${scenario.name}: sweep of ${quantityText(points.length, 'points')}, ${quantityText(seeds.length, 'seeds')} each`,
     summary: scenario.summary,
     warnings: warningsOf(summary),
-    findings: findingsOf(summary, headlines),
+    findings: findingsOf(summary, comparisons, headlines),
     headlines: meansTable(
       seeds.length > 1 ? 'Means with 95% confidence intervals' : 'Headline numbers',
       headlines,
@@ -62,7 +66,7 @@ export function sweepOutline(
         points.flatMap(({ values }) => assumptionsOf(scenario, settingsInForce(scenario, { ...fixed, ...values }))),
       ),
     ],
-    plots: metrics.length > 0 ? plots : tellingFirst(plots),
+    plots: isChosen || largest.length > 0 ? plots : tellingFirst(plots),
     tables: [
       {
         title: 'Failed runs',
@@ -72,24 +76,29 @@ export function sweepOutline(
         ]),
       },
       ...sections.map(([section, own]) => meansTable(styleOf(section).title, own, summary)),
-      settingsTable(Object.fromEntries(settings.filter(([flag]) => !axes.some(({ name }) => name === flag)))),
+      settingsTable(sharedSettings(summary)),
     ],
     replay: replayOf(summary),
   }
 }
 
-/** Replaces the contacts per query, which omit confirmations and so favour the protocols that need them. */
-function comparable(headlines: readonly string[]): string[] {
+/**
+ * Keeps the results that are fair to all protocols of a sweep. Contacts alone omit confirmations, and so favour the
+ * protocols that need them. The state of a module is its own claim.
+ */
+function comparable(paths: readonly string[], { axes, paths: all }: Summary): readonly string[] {
+  const protocols = axes.find(({ name }) => name === 'protocol')?.values
+  if (protocols === undefined) return paths
   const full = 'selection.contactsWithChecks.mean'
-  return [
-    ...new Set(headlines.map((path) => (path === 'selection.contacts.mean' && headlines.includes(full) ? full : path))),
-  ]
+  const hasModule = protocols.some((protocol) => moduleFileOf(protocol) !== undefined)
+  const measured = paths.filter((path) => !hasModule || !path.startsWith('selection.stateDescriptors'))
+  return [...new Set(measured.map((path) => (path === 'selection.contacts.mean' && all.includes(full) ? full : path)))]
 }
 
 const NOTES = [
   "± and error bars are 95% confidence intervals over seeds (Student's t); without them, all seeds agreed.",
   'n counts the runs with a value, if some had none.',
-  'Findings name differences that pass a paired t-test at the 5% level, uncorrected for multiple comparisons.',
+  'Findings name the largest differences that pass a paired t-test at the 5% level, uncorrected for multiple comparisons.',
 ]
 
 function meansTable(title: string, paths: readonly string[], summary: Summary): Table {
@@ -153,10 +162,7 @@ function plotsOf(path: string, { axes, points, scenario }: Summary): PlotData[] 
 function replayOf({ scenario, axes, fixed, seeds, mode }: Summary): string {
   const words = [
     scenario.name,
-    ...axes.flatMap(({ name, values }) => [
-      '--vary',
-      `${name}=${values.map((value) => value.replaceAll(',', '\\,')).join()}`,
-    ]),
+    ...axes.flatMap((axis) => ['--vary', axisText(axis)]),
     ...Object.entries({ ...fixed, seed: seeds[0], seeds: seeds.length }).flatMap(([name, text]) => [
       `--${name}`,
       String(text),

@@ -7,6 +7,7 @@ import * as codec from '../../node/codec/index.ts'
 import { runSimCommand } from '../../sim/index.ts'
 import { SCENARIOS } from '../../sim/scenario/index.ts'
 import { readSettings } from '../../sim/settings.ts'
+import { SLOW } from '../support/long-test.ts'
 
 const launcher = join(import.meta.dirname, '../../roost')
 const folder = mkdtempSync(join(tmpdir(), 'roost-sim-'))
@@ -39,6 +40,56 @@ test('--json prints one document with the cost and results of a run', async () =
     expect(document[name]).toBeTypeOf('number')
   expect(document['traceHash']).toMatch(/^[0-9a-f]{16}$/)
   expect(stderr).toContain('replay: roost sim run smoke --nodes 50 --seed 7\n')
+})
+
+describe('an experiment file', SLOW, () => {
+  const SMALL = ['churn', '--nodes', '8', '--cycles', '1', '--queries', '2', '--constrain', '1', '--share', '0.5']
+  const sweep = async (...args: string[]): Promise<Record<string, any>> => {
+    const { status, stdout, stderr } = await sim('sweep', ...args, '--json', '--state', join(folder, 'state'))
+    expect(status, stderr).toBe(0)
+    return JSON.parse(stdout)
+  }
+
+  test('is in every report, and reproduces a sweep after it has moved with its inputs', async () => {
+    const [saved, page] = [join(folder, 'saved.yaml'), join(folder, 'sweep.html')]
+    const population = file('hosts.csv', 'cores\n2\n8\n')
+    const flags = ['--population', population, '--protocol', 'central', '--vary', 'uplink=8kbit,1Mbit', '--seeds', '1']
+    const first = await sweep(...SMALL, ...flags, '--experiment', saved, '--report', page)
+    const text = readFileSync(saved, 'utf8')
+    expect(readFileSync(page, 'utf8')).toContain(encodeURIComponent(text))
+    expect(first['experiment'].settings).toMatchObject({ nodes: '8', latency: 'uniform:20-100' })
+
+    const portable = text.replaceAll(/\S*hosts\.csv/g, 'hosts.csv')
+    const moved = file('moved.yaml', portable)
+    expect(await sweep(moved, '--fresh')).toMatchObject({ reproduced: true, points: first['points'] })
+    const other = await sweep(moved, '--uplink', '1Mbit')
+    expect([other['reproduced'], other['points'][0].metrics]).toEqual([undefined, first['points'][1].metrics])
+
+    file('hosts.csv', 'cores\n2\n8\n1024\n')
+    const changed = await sweep(moved)
+    expect(changed['reproduced']).toBe(false)
+    expect(changed['warnings'].slice(0, 2)).toEqual([
+      expect.stringContaining('hosts.csv has changed'),
+      expect.stringContaining('results differ'),
+    ])
+  })
+
+  test("reproduces a single run from that run's JSON", async () => {
+    const { stdout } = await sim('run', ...SMALL, '--strict', '--json')
+    expect(await sweep(file('run.json', stdout))).toMatchObject({ reproduced: true, runs: 1 })
+  })
+
+  test.each([
+    ['', 'expected an object'],
+    ['scenario: [', 'at line 1'],
+    ['seeds: 3', 'experiment.scenario'],
+    ['scenario: churn\nsettings: { node: 5 }', 'did you mean nodes?'],
+    ['scenario: churn\nsettings: { state: /tmp }', 'unknown field "state"'],
+    ['scenario: churn\nvary: { churn: 5% }', 'experiment.vary.churn'],
+  ])('%j is refused', async (text, message) => {
+    const { status, stderr } = await sim('sweep', file('bad.yaml', text))
+    expect([status, stderr]).toEqual([2, expect.stringContaining(message)])
+  })
 })
 
 test('a run without --seed prints a new seed that reproduces its trace', async () => {

@@ -7,6 +7,7 @@ import type { Outline, Values } from '../../../sim/report/index.ts'
 import { pageOf } from '../../../sim/report/page.ts'
 import { SCENARIOS } from '../../../sim/scenario/index.ts'
 import {
+  Countdown,
   meansCsv,
   type Outcome,
   outcomeLine,
@@ -54,14 +55,63 @@ test('findings name consistent differences and ignore noise', () => {
   }))
   const outline = outlineOf(summary)
   expect(outline.findings).toEqual([
-    'Across the points, mean contacts per query ranged from 4 to 5 requests, and median query latency ranged from 200 to 230 ms.',
     'With 20 nodes, increasing the churn from 0% to 5% raised median query latency from 200 to 230 ms.',
     'With churn 5%, increasing the grid size from 10 to 20 changed no headline result significantly; more seeds may reveal a difference.',
+    'Across the points, mean contacts per query ranged from 4 to 5 requests, and median query latency ranged from 200 to 230 ms.',
   ])
   expect(meansCsv(summary)).toMatch(
     /^0\.05,10,selection\.findMs\.p50,Median query latency,ms,3,230,100(\.0+\d)?,0,478\.41\d+$/m,
   )
   expect(pageOf(outline)).toContain('Churn (% per cycle)')
+})
+
+test('the findings and the lead plot show the largest effects', () => {
+  const { findings, plots } = outlineOf(
+    summaryOf(['nodes=10,20', 'churn=0,5%'], [1, 2, 3], ({ given, nodes, seed }) => {
+      const isCalm = given.churn === '0'
+      return {
+        'selection.satisfied': isCalm ? 1 : 0.9,
+        'selection.contacts.mean': isCalm ? 0 : 0.09,
+        'selection.findMs.p50': nodes * (isCalm ? 10 : 20),
+        'cost.sentBytesPerNodePerSecond': seed + (isCalm ? 98 : 7_998),
+        'cost.busiestNodeBytesPerSecond': isCalm ? 300 : 9_000,
+      }
+    }),
+  )
+  expect(findings.slice(0, 2)).toEqual([
+    'With 20 nodes, increasing the churn from 0% to 5% raised total traffic per node from 100 to 8,000 bytes/s and median query latency from 200 to 400 ms, and lowered satisfied queries from 100% to 90%.',
+    'With churn 5%, increasing the grid size from 10 to 20 raised median query latency from 200 to 400 ms.',
+  ])
+  expect(plots.slice(0, 2).map(({ title }) => title)).toEqual(['Total traffic per node', 'Satisfied queries'])
+})
+
+test('a module cannot win by the state that it declares', () => {
+  const flood = join(import.meta.dirname, '../../../examples/sim/flood.mjs')
+  const findingFor = (rival: string): string =>
+    outlineOf(
+      summaryOf([`protocol=roost,${rival}`], [1, 2], ({ given }) => ({
+        'selection.satisfied': 1,
+        'selection.stateDescriptors.p50': given.protocol === 'roost' ? 500 : 0,
+      })),
+    ).findings[0]!
+  expect(findingFor('central')).toContain('lowered median state')
+  expect(findingFor(flood)).toContain('changed no headline result')
+})
+
+test('the time left starts from the model, and then follows the pace of the runs', () => {
+  let nowMs = 0
+  using _clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  const pointOf = (timeMs: number) => ({ values: {}, task: TASK, cost: { timeMs, memoryBytes: 1 } })
+  const [quick, slow] = [pointOf(1_000), pointOf(4_000)]
+  const runs = [quick, slow, quick, slow].map((point): Run => ({ key: '', point, task: TASK }))
+  const countdown = new Countdown(runs, 1)
+  countdown.start(runs[0]!)
+  nowMs = 500
+  expect(countdown.leftMs).toBe(9_500)
+  nowMs = 2_000
+  expect(countdown.leftMs).toBeGreaterThan(9_000)
+  countdown.finish(runs[0]!)
+  expect(countdown.leftMs).toBe(18_000)
 })
 
 test('intervals stay within the values that a result can take', () => {
@@ -89,7 +139,7 @@ test('a failed run does not reverse the direction of a finding', () => {
   const summary = summaryOf(['churn=0,5%'], [1, 2, 3], ({ given: { churn }, seed }) =>
     churn !== '0' && seed === 3 ? undefined : { 'selection.findMs.p50': 100 * seed + (churn === '0' ? 0 : 30) },
   )
-  expect(outlineOf(summary).findings.at(-1)).toContain('raised median query latency from 150 to 180 ms')
+  expect(outlineOf(summary).findings[1]).toContain('raised median query latency from 150 to 180 ms')
 })
 
 test('a sweep with one seed or no results says so', () => {
