@@ -23,10 +23,10 @@ export function withGeneratedPart(name: string, generated: string): string {
   return `${introduction}${GENERATED_MARKER}\n\n${generated}\n`
 }
 
-/** Returns every job file shown in the manual: the YAML blocks that are neither configuration nor profiles. */
+/** Returns every job file shown in the manual: the YAML blocks that are not configuration, profiles or experiments. */
 export function jobExamples(): string[] {
   return globSync('**/*.md', { cwd: pagePath('.') })
     .toSorted()
     .flatMap((name) => readPage(name).match(/(?<=^```yaml\n)[^]*?(?=^```$)/gm) ?? [])
-    .filter((block) => !/^(plugins|ui|packages|files|services|settings|sensors|actions|rules|values|url):/m.test(block))
+    .filter((block) => !/^(plugins|ui|packages|files|services|settings|sensors|actions|rules|values|url|scenario):/m.test(block))
 }
