@@ -51,6 +51,7 @@ import type { FindOptions, FindResult, NodeInfo, Query, Sweep } from './nodes.ts
 import { attributesToDescribe, Offers } from './offers.ts'
 import { RemoteNodes } from './remote-nodes.ts'
 import { ReplyTimes } from './reply-times.ts'
+import type { Swept } from './source.ts'
 import type { WatchOptions } from './standing-query.ts'
 import type {
   DiscoveryDependencies,
@@ -137,7 +138,10 @@ class MountedDiscovery implements GossipDiscovery {
     this.#membership = new Membership(
       {
         own,
-        renewAbove: (sequence) => this.#owner.renewAbove(sequence),
+        renewAbove: (sequence) => {
+          if (sequence > own().sequence) dependencies.onOutbid?.()
+          return this.#owner.renewAbove(sequence)
+        },
         checker,
         onAddress: dependencies.onAddress,
         mayWatch: (peer) => this.#selection.cells.isHomePeer(peer),
@@ -389,13 +393,17 @@ class MountedDiscovery implements GossipDiscovery {
   }
 
   async sweep(timeoutMs: number): Promise<Sweep> {
-    const { descriptors, isComplete } = await (this.#finder ??= this.#createFinder()).sweep(timeoutMs)
+    const { descriptors, isExhausted, stats } = await this.candidates(timeoutMs)
     for (const descriptor of descriptors) this.#remoteNodes?.remember(descriptor)
     const sinceMs = this.#runtime.nowMs
     const nodes = descriptors
       .filter(({ peer }) => !this.#isRemoved?.(peer))
       .map((descriptor) => infoOf({ peer: descriptor.peer, state: 'alive', sinceMs, descriptor }))
-    return { nodes, isComplete }
+    return { nodes, isComplete: isExhausted && stats.failedCount === 0 }
+  }
+
+  candidates(timeoutMs: number, query?: Query): Promise<Swept> {
+    return (this.#finder ??= this.#createFinder()).sweep(timeoutMs, query)
   }
 
   watchQuery(where: string, options: WatchOptions): Promise<void> {

@@ -21,7 +21,7 @@ import { LocalSource } from './local-source.ts'
 import type { Candidate, FindOptions, FindResult, Nodes, Query } from './nodes.ts'
 import type { ReplyTimes } from './reply-times.ts'
 import { Search, SEARCH_DEFAULTS, type Match, type SearchOptions } from './search.ts'
-import type { CandidateSource } from './source.ts'
+import type { CandidateSource, Swept } from './source.ts'
 import { StandingQuery, WatchBudget, type WatchOptions } from './standing-query.ts'
 
 /** The maximum number of nodes per query, more than any simulated grid has. */
@@ -107,14 +107,14 @@ export class Finder {
     return { candidates: best, rejections, explanation }
   }
 
-  /** Collects all descriptors, which is the first step of a search alone. */
-  async sweep(timeoutMs: number): Promise<{ descriptors: Descriptor[]; isComplete: boolean }> {
+  /** Collects the descriptors that may match a query, by default all. This is the first step of a search alone. */
+  async sweep(timeoutMs: number, { where, count }: Query = { where: 'true', count: SWEPT_COUNT_MAX }): Promise<Swept> {
     const { source, callEnv, onAddress } = this.#dependencies
     const found = new Map<PeerId, Descriptor>()
     const end = new Abort()
-    const stream = source.seek(this.#readQuery({ where: 'true', count: 1 }), {
-      where: 'true',
-      wantedCount: SWEPT_COUNT_MAX,
+    const stream = source.seek(this.#readQuery({ where, count }), {
+      where,
+      wantedCount: count,
       deadlineMs: callEnv.nowMs + timeoutMs,
       signal: end,
       except: new Set(),
@@ -124,11 +124,11 @@ export class Finder {
       },
       onRuledOut: () => {},
     })
-    await callEnv.sleep(timeoutMs, stream.more(SWEPT_COUNT_MAX))
-    const isComplete = stream.isExhausted && stream.stats.failedCount === 0
+    await callEnv.sleep(timeoutMs, stream.more(count))
+    const { isExhausted, stats } = stream
     end.abort()
     for (const { peer, addresses } of found.values()) if (peer !== callEnv.self) onAddress(peer, addresses)
-    return { descriptors: [...found.values()], isComplete }
+    return { descriptors: [...found.values()], isExhausted, stats }
   }
 
   /** Runs a standing query. `watchHome` subscribes to changes in the home cell. */

@@ -16,6 +16,7 @@ export {
 } from './availability.ts'
 export { guessAvailability, type AvailabilityGuess, type MachineSigns } from './availability-guess.ts'
 export { createDiscovery } from './discovery.ts'
+export { Finder } from './finder.ts'
 export type { Discovery, DiscoveryEvent, DiscoveryOptions, GossipDiscovery, SelectionState } from './types.ts'
 export type {
   Candidate,
@@ -32,9 +33,10 @@ export type {
 } from './nodes.ts'
 export { attributesToDescribe } from './offers.ts'
 export { SEARCH_DEFAULTS, type SearchOptions } from './search.ts'
-export type { CandidateSource, CandidateStream, SeekOptions, SourceStats } from './source.ts'
+export type { CandidateSource, CandidateStream, SeekOptions, SourceStats, Swept } from './source.ts'
 export { explainSearch } from './explanation-text.ts'
-export type { MatchEvent } from './standing-query.ts'
+export type { MatchEvent, WatchOptions } from './standing-query.ts'
+export { readStoredState } from './stored-state.ts'
 export {
   AVAILABILITY_SETTINGS,
   estimateAvailability,

@@ -54,3 +54,8 @@ export interface SourceStats {
   /** How many cells the query was expected to touch. */
   readonly estimatedCells?: number
 }
+
+/** The candidates that a stream has delivered, and its state at the end. */
+export interface Swept extends Pick<CandidateStream, 'isExhausted' | 'stats'> {
+  readonly descriptors: readonly Descriptor[]
+}

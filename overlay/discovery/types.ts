@@ -14,8 +14,9 @@ import type { Partners, RoundTrips } from '../neighbours/index.ts'
 import type { Contact, SamplingBatch, SamplingOptions } from '../sampling/index.ts'
 import type { LayoutChecker } from '../layout/index.ts'
 import type { PlanCache, Block, KnownGrid, SelectionOptions } from '../selection/index.ts'
-import type { Nodes, Sweep } from './nodes.ts'
+import type { Nodes, Query, Sweep } from './nodes.ts'
 import type { SearchOptions } from './search.ts'
+import type { Swept } from './source.ts'
 import type { WatchOptions } from './standing-query.ts'
 
 export interface DiscoveryDependencies {
@@ -32,6 +33,8 @@ export interface DiscoveryDependencies {
   readonly isNetworkBooted?: (peer: PeerId) => boolean
   /** The host's connections. With them, discovery measures round trips and adapts the waits of searches. */
   readonly links?: Links | undefined
+  /** Called on seeing a newer descriptor with this node's signature. It is from an earlier run, or from a clone. */
+  readonly onOutbid?: () => void
   /** Receives discovery events, for logging and metrics. */
   readonly onEvent?: (event: DiscoveryEvent) => void
 }
@@ -125,6 +128,8 @@ export interface GossipDiscovery extends Discovery {
   addressesOf(peer: PeerId): readonly string[] | undefined
   /** Returns the newest descriptor of a node in the local tables. */
   descriptorOf(peer: PeerId): Descriptor | undefined
+  /** Collects the descriptors that may match a query, by default all, without asking their nodes. */
+  candidates(timeoutMs: number, query?: Query): Promise<Swept>
   /** Returns the secure sample, or the Cyclon view until there is one. */
   sampled(): readonly Descriptor[]
   /** Returns the Cyclon view, which adapts quickly to failures but can be captured by colluding nodes. */
