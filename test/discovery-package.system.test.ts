@@ -60,7 +60,7 @@ test('has types that need nothing from Node.js', async () => {
     import { resourceDiscovery, RoostError } from 'roost-discovery'
     const resources = resourceDiscovery({ dynamicAttributes: async () => ({ Task: undefined }), onError: ({ hint }) => hint })
     const node = await createLibp2p({ services: { resources } })
-    for await (const peer of node.services.resources.find('true')) await node.dial(peer.multiaddrs)
+    for await (const peer of node.services.resources.find('true')) await node.dial(peer.id)
     // @ts-expect-error: an attribute cannot be an object
     node.services.resources.update({ Gpus: {} })
     // @ts-expect-error: there is no such reason

@@ -25,11 +25,13 @@ const DEPENDENCIES: Readonly<Record<string, string>> = {
   '@multiformats/multiaddr': '^13.0.0',
   '@noble/curves': '^2.0.0',
   '@noble/hashes': '^2.0.0',
+  'interface-datastore': '^8.3.2 || ^9.0.0 || ^10.0.0',
 }
 
 /** The files that declare the exports and the types that those refer to. */
 const TYPE_SOURCES = [
   'node/net/library/service.ts',
+  'node/net/library/query.ts',
   'node/net/library/types.ts',
   'overlay/attributes/attributes.ts',
   'overlay/discovery/nodes.ts',

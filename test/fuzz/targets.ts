@@ -37,6 +37,8 @@ import { alertsWire } from '../../plugins/monitor/alerts/protocol/index.ts'
 import { decode, encode } from '../../node/codec/index.ts'
 import { dialBackWire } from '../../node/net/dial-back.ts'
 import { linkWire } from '../../node/net/links/messages.ts'
+import { candidatesWire } from '../../node/net/library/gateway.ts'
+import { visibilityWire } from '../../node/net/library/visibility.ts'
 import { trimWire } from '../../node/net/trim.ts'
 import { CREDENTIALS_BYTES_MAX } from '../../node/net/admission/handshake.ts'
 import { validateJobValue } from '../../node/net/dht/directory.ts'
@@ -100,6 +102,8 @@ export const WIRES: readonly (Wire<any> | CallWire<any, any>)[] = [
   alertsWire,
   dialBackWire,
   trimWire,
+  candidatesWire,
+  visibilityWire,
   linkWire,
   holePunchWire,
   scanWire,

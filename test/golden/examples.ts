@@ -50,6 +50,8 @@ import { rosterProtocols } from './roster-examples.ts'
 import { sqlProtocols } from './sql-examples.ts'
 import { dialBackWire, type DialBackReply, type DialBackRequest } from '../../node/net/dial-back.ts'
 import { linkWire } from '../../node/net/links/messages.ts'
+import { candidatesWire } from '../../node/net/library/gateway.ts'
+import { visibilityWire } from '../../node/net/library/visibility.ts'
 import { trimWire } from '../../node/net/trim.ts'
 import type { SignedStatement } from '../../overlay/contract/index.ts'
 import {
@@ -914,6 +916,33 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   { name: 'link-1-reply', parse: linkWire.parseReply, examples: { reply: { padding: new Uint8Array(2) } } },
   { name: 'trim-1-request', parse: trimWire.parseRequest, examples: { request: { step: 'close' } } },
   { name: 'trim-1-reply', parse: trimWire.parseReply, examples: { reply: { agrees: true } } },
+  {
+    name: 'candidates-1-request',
+    parse: candidatesWire.parseRequest,
+    examples: { request: { where: 'Gpus >= 1', count: 5, timeoutMs: 9_000 } },
+  },
+  {
+    name: 'candidates-1-reply',
+    parse: candidatesWire.parseReply,
+    examples: {
+      reply: {
+        descriptors: [descriptor],
+        isExhausted: true,
+        seesAll: true,
+        stats: { grouping: ['Gpus'], cellCount: 2, contactCount: 1, roundTripCount: 1, heldCount: 7, failedCount: 0 },
+      },
+    },
+  },
+  {
+    name: 'visibility-1-request',
+    parse: visibilityWire.parseRequest,
+    examples: { request: { addresses: ['/ip4/192.0.2.1/tcp/4001'] } },
+  },
+  {
+    name: 'visibility-1-reply',
+    parse: visibilityWire.parseReply,
+    examples: { reply: { wallMs: 1_800_000_000_000, isReached: true } },
+  },
   ...historyProtocols,
   ...archiveProtocols,
   ...instanceProtocols,

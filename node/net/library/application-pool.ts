@@ -67,7 +67,7 @@ export class ApplicationPool implements ConnectionPool {
     const multiaddrs = this.#network.addressesOf(peer)
     if ((await connectionManager.isDialable?.(multiaddrs, { runOnLimitedConnection: true })) === false) return false
     // With the addresses in the peer store, the application can still dial the peer by its id.
-    const stored = await peerStore?.merge(peerIdFromString(peer), { multiaddrs })
-    return [...(stored?.tags.keys() ?? [])].every((tag) => isUrgent && !tag.startsWith(KEEP_ALIVE))
+    const stored = await peerStore.merge(peerIdFromString(peer), { multiaddrs })
+    return [...stored.tags.keys()].every((tag) => isUrgent && !tag.startsWith(KEEP_ALIVE))
   }
 }

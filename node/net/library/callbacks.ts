@@ -44,7 +44,7 @@ export class Reporter {
   readonly #onError: NonNullable<ResourceDiscoveryInit['onError']>
   readonly #reported = new BoundedMap<string, { sinceMs: number; messages: Set<string> }>(SUBJECTS_COUNT_MAX)
 
-  constructor(onError: ResourceDiscoveryInit['onError'] = warn) {
+  constructor(onError: NonNullable<ResourceDiscoveryInit['onError']>) {
     this.#onError = onError
   }
 
@@ -63,7 +63,7 @@ export class Reporter {
   }
 }
 
-function warn(error: RoostError): void {
+export function warn(error: RoostError): void {
   if (globalThis.process?.emitWarning) globalThis.process.emitWarning(error)
   else console.warn(error)
 }

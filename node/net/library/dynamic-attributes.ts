@@ -1,6 +1,7 @@
 import { attributesToDescribe, checkAttributes, knownAttribute } from '../../../overlay/index.ts'
 import { RoostError, withUniqueNames, type Attributes, type Runtime } from '../../../overlay/index.ts'
 import { inTime, isThenable, messageOf, type Reporter } from './callbacks.ts'
+import { checkOwnAttributes } from './options.ts'
 import type { ResourceDiscoveryInit } from './types.ts'
 
 /** A callback that blocks for longer than this is not called again until `REST_FACTOR` times as long has passed. */
@@ -112,7 +113,7 @@ export class DynamicAttributes {
 
 /** Validates dynamic attributes, and the descriptor that they would make together with the static ones. */
 function checkBeside(fixed: Attributes, values: Readonly<Record<string, unknown>>): Attributes {
-  const dynamic = checkAttributes(withUniqueNames(values as Attributes))
+  const dynamic = checkOwnAttributes(withUniqueNames(values as Attributes))
   const fixedNames = new Set(Object.keys(fixed).map((name) => name.toLowerCase()))
   // Only a built-in static attribute, such as `Gpus`, can be overridden.
   for (const name of Object.keys(dynamic))

@@ -9,6 +9,8 @@ import { SETUP_TIMEOUT_MS } from '../base/index.ts'
 import { parseAddress } from '../connections/index.ts'
 import { Driver } from '../messaging/index.ts'
 import { inTime, messageOf, type Reporter } from './callbacks.ts'
+import { Clones, relayChallenge } from './clones.ts'
+import { PROTOCOL_PREFIX } from './options.ts'
 import { createPortableRuntime } from './runtime.ts'
 import { Stalls } from './stalls.ts'
 import type { ResourceDiscoveryComponents, ResourceDiscoveryInit } from './types.ts'
@@ -38,12 +40,16 @@ export class EmbeddedNetwork {
   readonly counters = new Counters()
   readonly chooser = new AddressChooser()
   readonly stalls: Stalls
+  readonly clones: Clones
+  readonly #challengeProtocol: string
   readonly #components: ResourceDiscoveryComponents
   readonly #admit: NonNullable<ResourceDiscoveryInit['admit']>
   readonly #reporter: Reporter
   readonly #presence: CallEnv<null, null>
   readonly #known = new BoundedMap<PeerId, readonly string[]>(KNOWN_PEERS_COUNT_MAX)
   readonly #opening = new Set<PeerId>()
+  /** The peers that `canDial` is dialing. */
+  readonly #checking = new Set<PeerId>()
   /** The peers for which `admit` is deciding whether this node may open a stream. */
   readonly #admitting = new Set<PeerId>()
   readonly #dialed = new WeakSet<Connection>()
@@ -51,7 +57,7 @@ export class EmbeddedNetwork {
 
   constructor(
     components: ResourceDiscoveryComponents,
-    { admit = () => true, protocolPrefix = 'roost' }: ResourceDiscoveryInit,
+    { admit = () => true, protocolPrefix = PROTOCOL_PREFIX }: ResourceDiscoveryInit,
     listedAddressesOf: (peer: PeerId) => readonly string[] | undefined,
     reporter: Reporter,
   ) {
@@ -59,10 +65,12 @@ export class EmbeddedNetwork {
     this.#components = components
     this.#admit = admit
     this.protocol = `/${protocolPrefix}/discovery/1`
+    this.#challengeProtocol = `/${protocolPrefix}/discovery/challenge/1`
     this.#listedAddressesOf = listedAddressesOf
     this.log = adaptLogger(components.logger.forComponent('roost:discovery'))
     const runtime = createPortableRuntime(components.privateKey)
     this.stalls = new Stalls(runtime)
+    this.clones = new Clones(runtime, reporter)
     const shared = { log: this.log, counters: this.counters, nowMs: () => runtime.nowMs }
     this.scorer = new PeerScorer({ ...shared, disconnect: (peer, reason) => this.#abortStreams(peer, reason) })
     this.driver = new Driver({
@@ -71,7 +79,7 @@ export class EmbeddedNetwork {
       peerName: (peer) => peer,
       open: (peer) => this.#open(peer),
       isHandshaking: (peer) =>
-        this.#admitting.has(peer) || (this.isOpening(peer) && this.connectionsWith(peer).length > 0),
+        this.#admitting.has(peer) || (this.#opening.has(peer) && this.connectionsWith(peer).length > 0),
       penalize: (peer, protocol, reason) => this.scorer.penalize(peer, protocol, reason),
     })
     this.host = {
@@ -83,17 +91,41 @@ export class EmbeddedNetwork {
     this.#presence = this.host.serve(presenceWire, { answer: () => null })
   }
 
+  /** Starts answering the challenges that reveal a clone. */
   start(): Promise<void> {
-    const accept = async (stream: Stream, connection: Connection): Promise<void> => {
-      if (await this.admits(connection.remotePeer.toString())) this.driver.accept(stream, connection)
-      else stream.abort(new Error('not admitted'))
-    }
-    return this.#components.registrar.handle(this.protocol, accept, STREAM_OPTIONS)
+    return this.#handle(this.#challengeProtocol, (stream, { remotePeer: peer }) => {
+      this.clones.answer(stream).catch((error: unknown) => this.log.debug({ peer, error }, 'a challenge has failed'))
+    })
   }
 
-  stop(): Promise<void> {
+  /** Lets peers open streams to this node, which a client does not. */
+  acceptStreams(): Promise<void> {
+    return this.#handle(this.protocol, (stream, connection) => {
+      this.driver.accept(stream, connection)
+      const peer = connection.remotePeer.toString()
+      const other = this.connectionsWith(peer).find((one) => one !== connection && this.#hasStream(one))
+      if (other === undefined) return
+      relayChallenge([other, connection], this.#challengeProtocol).catch((error: unknown) =>
+        this.log.debug({ peer, error }, 'found no clone behind a second connection'),
+      )
+    })
+  }
+
+  async stop(): Promise<void> {
     this.driver.stop()
-    return this.#components.registrar.unhandle(this.protocol)
+    for (const protocol of [this.protocol, this.#challengeProtocol]) await this.#components.registrar.unhandle(protocol)
+  }
+
+  #handle(protocol: string, accept: (stream: Stream, connection: Connection) => void): Promise<void> {
+    const guarded = async (stream: Stream, connection: Connection): Promise<void> => {
+      if (await this.admits(connection.remotePeer.toString())) accept(stream, connection)
+      else stream.abort(new Error('not admitted'))
+    }
+    return this.#components.registrar.handle(protocol, guarded, STREAM_OPTIONS)
+  }
+
+  #hasStream({ streams }: Connection): boolean {
+    return streams.some(({ protocol }) => protocol === this.protocol)
   }
 
   /** Returns the addresses for this node's descriptor. Only relayed ones need its id. */
@@ -127,11 +159,33 @@ export class EmbeddedNetwork {
     await this.#presence.call(peer, null, { timeoutMs: SETUP_TIMEOUT_MS })
   }
 
+  /** Returns whether a new connection to a peer at these addresses succeeds, and closes it again. */
+  async canDial(peer: PeerId, addresses: readonly string[]): Promise<boolean> {
+    const multiaddrs = addresses.flatMap((address) => parseAddress(peer, address))
+    if (multiaddrs.length === 0) return false
+    const before = this.connectionsWith(peer)
+    this.#checking.add(peer)
+    try {
+      const options = { force: true, signal: AbortSignal.timeout(SETUP_TIMEOUT_MS) }
+      const connection = await this.#components.connectionManager.openConnection(multiaddrs, options)
+      // Both ends prefer an older connection for their streams, unless only the new one is direct.
+      const isSpare = before.some(({ status, direct }) => status === 'open' && (direct || !connection.direct))
+      if (isSpare && !before.includes(connection)) await connection.close().catch((error) => connection.abort(error))
+      else this.#dialed.add(connection)
+      return true
+    } catch (error) {
+      this.log.debug({ peer, error }, 'cannot dial a peer at its advertised addresses')
+      return false
+    } finally {
+      this.#checking.delete(peer)
+    }
+  }
+
   /** Returns the peers with which this service has a stream. */
   connectedPeers(): PeerId[] {
     const connections = this.#components.connectionManager
       .getConnections()
-      .filter(({ status, streams }) => status === 'open' && streams.some(({ protocol }) => protocol === this.protocol))
+      .filter((connection) => connection.status === 'open' && this.#hasStream(connection))
     return [...new Set(connections.map(({ remotePeer }) => remotePeer.toString()))]
   }
 
@@ -149,9 +203,9 @@ export class EmbeddedNetwork {
     return [...addresses].flatMap((address) => parseAddress(peer, address))
   }
 
-  /** Returns whether this service is opening a stream to a peer. */
+  /** Returns whether this service is opening a stream or a connection to a peer. */
   isOpening(peer: PeerId): boolean {
-    return this.#opening.has(peer)
+    return this.#opening.has(peer) || this.#checking.has(peer)
   }
 
   async admits(peer: PeerId): Promise<boolean> {

@@ -1,9 +1,11 @@
 export { resourceDiscovery } from './service.ts'
+export { query } from './query.ts'
 export type {
   ResourceDiscoveryInit,
   DynamicValues,
   ResourceDiscovery,
   FindOptions,
+  SearchSummary,
   ResourcePeer,
   WatchEvent,
   ResourceDiscoveryComponents,

@@ -1,17 +1,44 @@
 import { multiaddr } from '@multiformats/multiaddr'
-import { nearest, RoostError, type Contact } from '../../../overlay/index.ts'
+import { checkAttributes, nearest, RoostError, type Attributes, type Contact } from '../../../overlay/index.ts'
 import { publicKeyOf } from '../../keys/index.ts'
 import type { FindOptions, ResourceDiscoveryInit } from './types.ts'
 
+export const PROTOCOL_PREFIX = 'roost'
+/** The attribute in which a descriptor lists the names of its node's dynamic attributes. */
+export const LABELS_ATTRIBUTE = 'Dynamic'
+
 /** Throws `USAGE` for an unknown or invalid option, which JavaScript callers would otherwise never notice. */
 export function checkInit(init: ResourceDiscoveryInit): void {
-  checkNames(init, ['attributes', 'dynamicAttributes', 'bootstrap', 'admit', 'onError', 'protocolPrefix', 'cellSize'])
+  checkNames(init, [
+    'attributes',
+    'dynamicAttributes',
+    'clientMode',
+    'bootstrap',
+    'admit',
+    'onError',
+    'protocolPrefix',
+    'cellSize',
+  ])
+  if (typeof (init.clientMode ?? false) !== 'boolean') throw usageError('clientMode must be true or false')
+  if (init.clientMode && (init.attributes || init.dynamicAttributes)) throw clientAttributesError()
   checkInteger('cellSize', init.cellSize, 8, 512)
   for (const name of ['admit', 'dynamicAttributes', 'onError'] as const)
     if (init[name] !== undefined && typeof init[name] !== 'function') throw usageError(`${name} must be a function`)
   if (init.protocolPrefix !== undefined && !/^[\w.-]{1,64}$/.test(init.protocolPrefix))
     throw usageError('protocolPrefix must have 1 to 64 letters, digits, dots, hyphens or underscores')
   if (!Array.isArray(init.bootstrap ?? [])) throw usageError('bootstrap must be a list of multiaddrs')
+}
+
+export function clientAttributesError(): RoostError {
+  return usageError('a node in clientMode advertises nothing, so it cannot have attributes')
+}
+
+/** Validates an application's attributes. Throws `ATTRIBUTE_INVALID`. */
+export function checkOwnAttributes(entries: unknown): Attributes {
+  const attributes = checkAttributes(entries)
+  if (Object.keys(attributes).some((name) => name.toLowerCase() === LABELS_ATTRIBUTE.toLowerCase()))
+    throw new RoostError('ATTRIBUTE_INVALID', `the name ${LABELS_ATTRIBUTE} is reserved`, { hint: 'choose another' })
+  return attributes
 }
 
 export function checkFindOptions(options: FindOptions): void {

@@ -1,27 +1,19 @@
-import { setMaxListeners } from '@libp2p/interface'
-import { repeat, type Repeating } from '../../../lib/common/index.ts'
-import { createDiscovery, DAEMON_PROBE_TIMEOUTS, ringCountFor, RoostError } from '../../../overlay/index.ts'
-import { selectionOptionsFor, type Attributes, type Contact, type GossipDiscovery } from '../../../overlay/index.ts'
+import { createDiscovery, DAEMON_PROBE_TIMEOUTS, ringCountFor, selectionOptionsFor } from '../../../overlay/index.ts'
+import type { Attributes, Contact, Descriptor, GossipDiscovery, NodeInfo } from '../../../overlay/index.ts'
+import type { PeerId, Swept } from '../../../overlay/index.ts'
 import { Trimmer } from '../trimmer.ts'
 import { ApplicationPool } from './application-pool.ts'
-import { Reporter } from './callbacks.ts'
 import { seemsCutOff } from './cut-off.ts'
 import { DynamicAttributes } from './dynamic-attributes.ts'
-import { EmbeddedNetwork } from './embedded-network.ts'
+import { candidatesWire, Gateway } from './gateway.ts'
 import { usageError } from './options.ts'
+import { delay, Participant, SETTLE_MS, SILENT_MS, type ParticipantParts } from './participant.ts'
 import { startRedialing } from './redialing.ts'
-import type { ResourceDiscoveryComponents, ResourceDiscoveryInit } from './types.ts'
+import type { ResourceDiscoveryInit } from './types.ts'
+import { Visibility } from './visibility.ts'
 
-/** How long a node takes to find its first peer, and then to learn its cell. `@libp2p/bootstrap` starts after 1 s. */
-const SETTLE_MS = 2_000
-const JOIN_POLL_MS = 50
 /** How long the announcement of a leave gets before the streams close. */
 const GOODBYE_MS = 300
-/** A node that knows this many others stops dialing the peers that libp2p discovers. */
-const ENOUGH_PEERS_COUNT = 8
-const TICK_MS = 1_000
-/** How long a search waits for a node. It is longer than a daemon's, because an application may be busy with its own work. */
-const SILENT_MS = 5_000
 /** With a lower `maxConnections`, the neighbours, which are never trimmed, leave too little room for newcomers. */
 const CONNECTIONS_COUNT_MIN = 12
 /** The share of libp2p's `maxConnections` above which idle connections are closed. */
@@ -35,45 +27,34 @@ const URGENT_IDLE_MS = 100
 /** The shortest time between two such rounds, in which the first one can finish. */
 const URGENT_PAUSE_MS = 200
 
-/** A node's part in the overlay, from a start of its libp2p until the next stop. */
-export class OverlayNode {
-  readonly network: EmbeddedNetwork
+/** A member of the overlay: it gossips, answers queries and serves clients. */
+export class OverlayNode extends Participant {
   readonly discovery: GossipDiscovery
-  readonly #reporter: Reporter
-  readonly #events: ResourceDiscoveryComponents['events']
-  readonly #bootstrap: readonly Contact[]
   readonly #pool: ApplicationPool
   readonly #trimmer: Trimmer
-  readonly #stopping = new AbortController()
-  readonly #tasks: Repeating[] = []
+  readonly #visibility: Visibility
   #attributes: Attributes
   #madeRoomAtMs = -Infinity
   #hasTicked = false
-  #hasJoined = false
   #isAlone = true
-  /** When the node started, began an attempt to join, or last stopped being alone. */
-  #unsettledAtMs: number
-  #joinFailure: unknown
 
-  constructor(components: ResourceDiscoveryComponents, init: ResourceDiscoveryInit, bootstrap: readonly Contact[]) {
-    this.#reporter = new Reporter(init.onError)
-    const network = new EmbeddedNetwork(components, init, (peer) => this.discovery.addressesOf(peer), this.#reporter)
+  constructor(parts: ParticipantParts) {
+    super(parts)
+    const { components, init, pastPeers, reporter } = parts
+    const { network } = this
     const { host } = network
-    this.network = network
-    this.#events = components.events
-    this.#bootstrap = bootstrap
     this.#attributes = init.attributes ?? {}
-    this.#unsettledAtMs = host.runtime.nowMs
-    setMaxListeners(0, this.stopped)
     this.#pool = new ApplicationPool(components, network, {
       needs: (peer) => this.discovery.partners?.()?.all.includes(peer) ?? false,
-      onLost: (listener) => this.#listen('peer:disconnect', ({ detail }) => listener(detail.toString())),
+      onLost: (listener) => this.listen('peer:disconnect', ({ detail }) => listener(detail.toString())),
     })
     this.#trimmer = new Trimmer({ pool: this.#pool, driver: network.driver, counters: network.counters })
     this.discovery = createDiscovery(
       {
         host,
+        store: (kept) => void pastPeers.save(kept),
         onAddress: (peer, addresses) => network.know(peer, addresses),
+        onOutbid: () => network.clones.noteOutbid(),
         onEvent: (event) => {
           if (event.type === 'refused') network.scorer.penalize(event.peer, event.protocol, event.reason)
           network.log.warn(event, 'discovery rejected an input')
@@ -83,61 +64,51 @@ export class OverlayNode {
         name: host.self.slice(-8),
         addresses: network.ownAddresses(),
         attributes: this.#attributes,
+        kept: pastPeers.kept,
         membership: DAEMON_PROBE_TIMEOUTS,
         selection: selectionOptionsFor(init),
         search: { silentMs: SILENT_MS },
         ringCount: ringCountFor(this.#keptCountMax),
       },
     )
+    const { discovery } = this
+    this.#visibility = new Visibility({ network, discovery, reporter, keptCountMax: () => this.#keptCountMax })
+    host.serve(candidatesWire, new Gateway(this))
     if (init.dynamicAttributes) this.#offer(init.dynamicAttributes)
-    this.discovery.watch(({ id, state }) => {
+    discovery.watch(({ id, state }) => {
       if (id !== host.self && state === 'alive') this.#noteJoined()
     })
   }
 
-  get stopped(): AbortSignal {
-    return this.#stopping.signal
-  }
-
-  async start(): Promise<void> {
+  override async start(): Promise<void> {
     const { network, discovery } = this
-    this.#listen('transport:listening', () => this.#advertiseAddresses())
-    this.#listen('self:peer:update', () => this.#advertiseAddresses())
+    this.listen('transport:listening', () => this.#advertiseAddresses())
+    this.listen('self:peer:update', () => this.#advertiseAddresses())
     this.#pool.onLost((peer) => {
       if (!this.#trimmer.isTrimming(peer)) discovery.requestProbe(peer)
     })
-    this.#listen('connection:open', ({ detail: { direction, remotePeer, remoteAddr } }) => {
-      const peer = remotePeer.toString()
+    this.listen('connection:open', ({ detail: { remoteAddr } }) => {
       this.#makeRoom()
       if (network.chooser.noteConnection(remoteAddr.toString())) this.#advertiseAddresses()
-      if (direction === 'outbound' && !network.isOpening(peer))
-        void this.#greet({ peer, addresses: [remoteAddr.toString()] })
     })
-    this.#listen('peer:discovery', ({ detail: { id, multiaddrs } }) => {
-      const peer = id.toString()
-      const isNew = multiaddrs.length > 0 && network.addressesOf(peer).length === 0
-      if (isNew && discovery.sampled().length < ENOUGH_PEERS_COUNT)
-        void this.#greet({ peer, addresses: multiaddrs.map(String) })
-    })
-    await network.start()
+    await super.start()
+    await network.acceptStreams()
   }
 
-  /** Contacts the bootstrap peers, and starts the periodic tasks. */
-  join(): void {
+  override join(): void {
     const { network, discovery } = this
-    for (const contact of this.#bootstrap) void this.#greet(contact)
+    super.join()
     if (this.#pool.countMax < CONNECTIONS_COUNT_MIN) {
       const advice = `set connectionManager.maxConnections to at least ${CONNECTIONS_COUNT_MIN}`
-      this.#reporter.report('maxConnections', usageError(`this node may refuse newcomers; ${advice}`))
+      this.parts.reporter.report('maxConnections', usageError(`this node may refuse newcomers; ${advice}`))
     }
     this.#trimmer.start({ countMax: this.#keptCountMax })
-    this.#tasks.push(
+    this.tasks.push(
       this.#trimmer,
-      repeat(() => this.#tick(), TICK_MS),
       ...startRedialing({
         network,
         discovery,
-        bootstrap: this.#bootstrap,
+        bootstrap: this.parts.bootstrap,
         join: (contact) => this.#joinThrough(contact),
         freeCount: () => this.#keptCountMax - this.#pool.count(),
       }),
@@ -150,49 +121,77 @@ export class OverlayNode {
     this.discovery.update({ attributes })
   }
 
-  /** Returns whether this node has reason to believe that it sees the whole overlay. */
+  cell(): readonly NodeInfo[] {
+    return this.discovery.list()
+  }
+
+  known(): readonly NodeInfo[] {
+    return this.discovery.list()
+  }
+
+  sampled(): readonly Descriptor[] {
+    return this.discovery.sampled().map((descriptor) => this.discovery.descriptorOf(descriptor.peer) ?? descriptor)
+  }
+
+  sweep(timeoutMs: number): Promise<Swept> {
+    return this.discovery.candidates(timeoutMs)
+  }
+
   seesAll(): boolean {
-    const { nowMs } = this.network.host.runtime
-    if (nowMs < this.#unsettledAtMs + SETTLE_MS || this.network.connectedPeers().length === 0) return false
-    return !seemsCutOff(this.discovery.list(), nowMs)
+    if (this.nowMs < this.settlesAtMs || this.network.connectedPeers().length === 0) return false
+    return !seemsCutOff(this.discovery.list(), this.nowMs)
   }
 
-  /** Waits for a new node to learn its cell. Throws `PEER_UNREACHABLE` if no bootstrap peer has answered in time. */
-  async waitUntilSettled(limitMs: number, signal: AbortSignal): Promise<void> {
-    const { runtime, self } = this.network.host
-    const untilMs = runtime.nowMs + limitMs
-    const mustJoin = this.#bootstrap.length > 0 && this.#bootstrap.every(({ peer }) => peer !== self)
-    const isCutOff = (): boolean => mustJoin && !this.#hasJoined
-    while (runtime.nowMs < untilMs && (isCutOff() || runtime.nowMs < this.#unsettledAtMs + SETTLE_MS))
-      await delay(JOIN_POLL_MS).then(() => signal.throwIfAborted())
-    if (!isCutOff()) return
-    const addresses = this.#bootstrap.flatMap((contact) => contact.addresses).join(', ')
-    throw new RoostError('PEER_UNREACHABLE', `no bootstrap peer has answered yet: ${addresses}`, {
-      cause: this.#joinFailure,
-      hint: 'check that one is running, has the same protocolPrefix and admits this node',
-    })
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    for (const task of this.#tasks) task.stop()
+  override async stop(): Promise<void> {
+    await super.stop()
     this.discovery.leave()
-    if (this.#hasJoined) await delay(GOODBYE_MS)
+    if (this.hasJoined) await delay(GOODBYE_MS)
     await this.network.stop()
+    await this.parts.pastPeers.save(this.discovery.kept())
+  }
+
+  protected addressesOf(peer: PeerId): readonly string[] | undefined {
+    return this.discovery.addressesOf(peer)
+  }
+
+  protected isIsolated(): boolean {
+    if (this.discovery.selectionState.homeCount > 1 || this.discovery.hasSeveralCells?.()) return false
+    if (!this.hasJoined) return this.mustJoin || this.parts.pastPeers.contacts.length > 0
+    return this.mustJoin || this.discovery.list().some(({ state }) => state === 'dead')
+  }
+
+  protected tick(): void {
+    this.#hasTicked = true
+    // Searches are routed by descriptors, so no query would reach this node to reveal a new attribute.
+    this.discovery.remeasure()
+    if (this.discovery.selectionState.homeCount <= 1) this.#isAlone = true
+    this.#makeRoom()
+    this.#visibility.tick()
+  }
+
+  protected async greet(contact: Contact): Promise<void> {
+    const { host, log } = this.network
+    if (contact.peer === host.self) return
+    if (!this.hasJoined) this.settlesAtMs = this.nowMs + SETTLE_MS
+    try {
+      await this.#joinThrough(contact)
+    } catch (error) {
+      this.joinFailure = error
+      log.debug({ peer: contact.peer, error }, 'cannot join through a peer')
+      // libp2p reports a peer only once, so a node with no other way in must keep trying it.
+      if (this.parts.bootstrap.length === 0 && !this.hasJoined && !this.stopped.aborted) this.discovery.seed([contact])
+    }
   }
 
   get #keptCountMax(): number {
     return Math.ceil(this.#pool.countMax * TRIM_SHARE)
   }
 
-  #listen: ResourceDiscoveryComponents['events']['addEventListener'] = (type, listener) =>
-    this.#events.addEventListener(type, listener, { signal: this.stopped })
-
   #offer(callback: NonNullable<ResourceDiscoveryInit['dynamicAttributes']>): void {
     const dynamic = new DynamicAttributes({
       callback,
       runtime: this.network.host.runtime,
-      reporter: this.#reporter,
+      reporter: this.parts.reporter,
       hasStarted: () => this.#hasTicked,
       onSettled: () => {
         if (!this.stopped.aborted) this.discovery.remeasure()
@@ -201,36 +200,12 @@ export class OverlayNode {
     this.discovery.offer('application', () => dynamic.read(this.#attributes))
   }
 
-  #tick(): void {
-    this.#hasTicked = true
-    this.network.stalls.tick()
-    // Searches are routed by descriptors, so no query would reach this node to reveal a new attribute.
-    this.discovery.remeasure()
-    if (this.discovery.selectionState.homeCount <= 1) this.#isAlone = true
-    this.#makeRoom()
-  }
-
   /** Closes connections if libp2p is about to refuse new ones. */
   #makeRoom(): void {
-    const { nowMs } = this.network.host.runtime
+    const { nowMs } = this
     if (this.#pool.count() < this.#pool.countMax * URGENT_SHARE || nowMs < this.#madeRoomAtMs + URGENT_PAUSE_MS) return
     this.#madeRoomAtMs = nowMs
     this.#trimmer.trimTo(this.#keptCountMax, URGENT_IDLE_MS, true)
-  }
-
-  /** Tries to join through a peer that the application or libp2p has named. Never rejects. */
-  async #greet(contact: Contact): Promise<void> {
-    const { host, log } = this.network
-    if (contact.peer === host.self) return
-    if (!this.#hasJoined) this.#unsettledAtMs = host.runtime.nowMs
-    try {
-      await this.#joinThrough(contact)
-    } catch (error) {
-      this.#joinFailure = error
-      log.debug({ peer: contact.peer, error }, 'cannot join through a peer')
-      // libp2p reports a peer only once, so a node with no other way in must keep trying it.
-      if (this.#bootstrap.length === 0 && !this.#hasJoined && !this.stopped.aborted) this.discovery.seed([contact])
-    }
   }
 
   /** Joins the overlay through a peer, or merges with its part of it. */
@@ -243,17 +218,13 @@ export class OverlayNode {
   }
 
   #noteJoined(): void {
-    if (this.#isAlone) this.#unsettledAtMs = this.network.host.runtime.nowMs
+    if (this.#isAlone) this.settlesAtMs = this.nowMs + SETTLE_MS
     this.#isAlone = false
-    this.#hasJoined = true
+    this.hasJoined = true
   }
 
   #advertiseAddresses(): void {
     const addresses = this.network.ownAddresses()
     if (addresses.join() !== this.discovery.own().addresses.join()) this.discovery.update({ addresses })
   }
-}
-
-function delay(delayMs: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, delayMs))
 }

@@ -1,11 +1,19 @@
-import type { AbortOptions, Startable } from '@libp2p/interface'
+import { peerDiscoverySymbol, serviceCapabilities, TypedEventEmitter } from '@libp2p/interface'
+import type { AbortOptions, PeerDiscoveryEvents, Startable } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { checkAttributes, parseUserExpression, RoostError, shuffle } from '../../../overlay/index.ts'
-import type { Attributes, Contact, MatchEvent, PeerId } from '../../../overlay/index.ts'
-import { inTime } from './callbacks.ts'
+import { parseUserExpression, RoostError, shuffle } from '../../../overlay/index.ts'
+import type { Attributes, Candidate, Contact, Descriptor, MatchEvent } from '../../../overlay/index.ts'
+import { inTime, Reporter, warn } from './callbacks.ts'
 import { wasMostlySilent } from './cut-off.ts'
-import { checkFindOptions, checkInit, checkInteger, readBootstrap, usageError } from './options.ts'
+import { FoundPeers } from './found-peers.ts'
+import { registerMetrics, type ServiceMetrics } from './metrics.ts'
+import { explainUnknownNames } from './misspellings.ts'
+import { checkFindOptions, checkInit, checkInteger, checkOwnAttributes, clientAttributesError } from './options.ts'
+import { PROTOCOL_PREFIX, readBootstrap, usageError } from './options.ts'
+import { OverlayClient } from './overlay-client.ts'
 import { OverlayNode } from './overlay-node.ts'
+import type { Participant } from './participant.ts'
+import { PastPeers } from './past-peers.ts'
 import type {
   FindOptions,
   ResourceDiscovery,
@@ -39,31 +47,69 @@ export function resourceDiscovery(
   return (components) => new ResourceService(components, init)
 }
 
-class ResourceService implements ResourceDiscovery, Startable {
+/** The parts that last from a start of libp2p until the next stop. */
+interface Run {
+  readonly node: Participant
+  readonly found: FoundPeers
+}
+
+class ResourceService extends TypedEventEmitter<PeerDiscoveryEvents> implements ResourceDiscovery, Startable {
   readonly [Symbol.toStringTag] = 'roost-grid/discovery'
+  readonly [serviceCapabilities] = ['@libp2p/peer-discovery']
   readonly #components: ResourceDiscoveryComponents
   readonly #init: ResourceDiscoveryInit
   readonly #bootstrap: readonly Contact[]
+  readonly #metrics: ServiceMetrics
+  readonly #reporter: Reporter
   #attributes: Attributes
-  #node: OverlayNode | undefined
+  #run: Run | undefined
 
   constructor(components: ResourceDiscoveryComponents, init: ResourceDiscoveryInit) {
+    super()
     const { type } = components.privateKey
     if (type !== 'Ed25519') throw usageError(`the node's key must be Ed25519, which is libp2p's default, not ${type}`)
+    const { onError = warn, protocolPrefix = PROTOCOL_PREFIX } = init
     this.#components = components
     this.#init = init
     this.#bootstrap = readBootstrap(init)
-    this.#attributes = checkAttributes(init.attributes ?? {})
+    this.#attributes = checkOwnAttributes(init.attributes ?? {})
+    this.#metrics = registerMetrics(components.metrics, protocolPrefix, () => this.#run?.node)
+    this.#reporter = new Reporter((error) => {
+      this.#metrics.countError(error)
+      return onError(error)
+    })
+  }
+
+  get [peerDiscoverySymbol](): this {
+    return this
   }
 
   async start(): Promise<void> {
-    if (this.#node) return
-    this.#node = new OverlayNode(this.#components, { ...this.#init, attributes: this.#attributes }, this.#bootstrap)
-    await this.#node.start()
+    const components = this.#components
+    const reporter = this.#reporter
+    const pastPeers = new PastPeers(components, this.#init.protocolPrefix ?? PROTOCOL_PREFIX, reporter)
+    await pastPeers.load()
+    if (this.#run) return
+    const init = { ...this.#init, attributes: this.#attributes }
+    const parts = { components, init, bootstrap: this.#bootstrap, reporter, pastPeers }
+    const node = init.clientMode ? new OverlayClient(parts) : new OverlayNode(parts)
+    const found = new FoundPeers({
+      peerStore: components.peerStore,
+      network: node.network,
+      reporter,
+      onPeer: (detail) => this.safeDispatchEvent('peer', { detail }),
+    })
+    if (node instanceof OverlayNode)
+      node.discovery.watch(({ id, state }) => {
+        if (state === 'alive') void found.noteMember(id)
+        else if (state !== 'suspect') found.noteGone(id)
+      })
+    this.#run = { node, found }
+    await node.start()
   }
 
   afterStart(): void {
-    this.#node?.join()
+    this.#run?.node.join()
   }
 
   /** Leaves while the connections are still open. */
@@ -72,9 +118,9 @@ class ResourceService implements ResourceDiscovery, Startable {
   }
 
   async stop(): Promise<void> {
-    const node = this.#node
-    this.#node = undefined
-    await node?.stop()
+    const run = this.#run
+    this.#run = undefined
+    await run?.node.stop()
   }
 
   get attributes(): Attributes {
@@ -82,11 +128,12 @@ class ResourceService implements ResourceDiscovery, Startable {
   }
 
   update(changes: Parameters<ResourceDiscovery['update']>[0]): void {
+    if (this.#init.clientMode) throw clientAttributesError()
     const changed = new Set(Object.keys(changes).map((name) => name.toLowerCase()))
     const kept = Object.entries(this.#attributes).filter(([name]) => !changed.has(name.toLowerCase()))
     const added = Object.entries(changes).filter(([, value]) => value !== undefined)
-    const attributes = checkAttributes(Object.fromEntries([...kept, ...added]))
-    this.#node?.setAttributes(attributes)
+    const attributes = checkOwnAttributes(Object.fromEntries([...kept, ...added]))
+    if (this.#run?.node instanceof OverlayNode) this.#run.node.setAttributes(attributes)
     this.#attributes = attributes
   }
 
@@ -94,41 +141,59 @@ class ResourceService implements ResourceDiscovery, Startable {
     checkExpression(where)
     checkFindOptions(options)
     const { count = PEERS_COUNT_MAX, rank, except = [], timeoutMs = FIND_MS, onEnd } = options
-    const node = this.#requireNode()
+    const { node, found } = this.#requireRun()
     const { runtime } = node.network.host
     const untilMs = runtime.nowMs + timeoutMs
-    yield* iterate<ResourcePeer>([node.stopped, options.signal], async (emit, signal) => {
+    const peers = iterate<ResourcePeer>([node.stopped, options.signal], async (emit, signal) => {
       await node.waitUntilSettled(timeoutMs / 2, signal)
       const sawAll = node.seesAll()
+      const limits = () => ({ signal, timeoutMs: Math.max(1, untilMs - runtime.nowMs) })
       let askedCount = 0
-      const { explanation } = await node.discovery.find(
+      const { explanation, candidates } = await node.discovery.find(
         { where, count, ...(rank !== undefined && { rank }) },
         {
-          signal,
-          timeoutMs: Math.max(1, untilMs - runtime.nowMs),
+          ...limits(),
           except: new Set(except.map(String)),
           // This node always answers itself, which says nothing about the network.
           onAsk: (peer) => {
             if (peer !== runtime.self) askedCount++
           },
-          onCandidate: ({ id, attributes }) => emit(id, describePeer(node, id, attributes)),
+          onCandidate: ({ id, attributes }) => emit(id, found.describe(id, attributes)),
         },
       )
+      this.#metrics.countSearch(explanation)
       const wasCutOff = wasMostlySilent({ silentCount: explanation.silentCount, askedCount })
-      const complete = explanation.complete && sawAll && node.seesAll() && !wasCutOff
-      await inTime(onEnd?.({ ...explanation, complete }), 'onEnd')
+      const sawEnough = sawAll && node.seesAll() && !wasCutOff
+      const texts = rank === undefined ? [where] : [where, rank]
+      const { warnings, isMisspelt } = await this.#checkNames(node, texts, candidates, limits())
+      const complete = explanation.complete && sawEnough && !isMisspelt
+      await inTime(onEnd?.({ ...explanation, complete, warnings }), 'onEnd')
     })
+    for await (const peer of peers) {
+      await found.store(peer)
+      yield peer
+    }
   }
 
   async *watch(where: string, options: AbortOptions = {}): AsyncGenerator<WatchEvent, void> {
     checkExpression(where)
-    const node = this.#requireNode()
+    const { node, found } = this.#requireRun()
+    const events = iterate<WatchEvent>([node.stopped, options.signal], async (emit, signal) => {
+      await node.waitUntilSettled(Infinity, signal)
+      const { isMisspelt } = await this.#checkNames(node, [where], [], { signal, timeoutMs: FIND_MS })
+      const onEvent = (event: MatchEvent): void => {
+        if (event.type === 'match') emit(event.id, { type: 'match', ...found.describe(event.id, event.attributes) })
+        else if (event.type === 'unmatch')
+          emit(event.id, { type: 'unmatch', id: peerIdFromString(event.id), reason: event.reason })
+        else emit('', { type: 'synced', isComplete: event.isComplete && node.seesAll() && !isMisspelt })
+      }
+      await node.discovery.watchQuery?.(where, { signal, onEvent, reportsUpdates: true })
+    })
     try {
-      yield* iterate<WatchEvent>([node.stopped, options.signal], async (emit, signal) => {
-        await node.waitUntilSettled(Infinity, signal)
-        const onEvent = (event: MatchEvent): void => emit('id' in event ? event.id : '', describeEvent(node, event))
-        await node.discovery.watchQuery?.(where, { signal, onEvent, reportsUpdates: true })
-      })
+      for await (const event of events) {
+        if (event.type === 'match') await found.store(event)
+        yield event
+      }
     } catch (error) {
       if (!node.stopped.aborted) throw error
     }
@@ -136,27 +201,57 @@ class ResourceService implements ResourceDiscovery, Startable {
 
   async sample(count = PEERS_COUNT_MAX): Promise<ResourcePeer[]> {
     checkInteger('count', count, 0, PEERS_COUNT_MAX)
-    const node = this.#requireNode()
+    const run = this.#requireRun()
+    const { node } = run
     await node.waitUntilSettled(FIND_MS / 2, node.stopped)
-    const { host } = node.network
-    const others = node.discovery.sampled().filter(({ peer }) => peer !== host.self)
-    const unasked = shuffle(others, host.runtime.rng)
+    const { self, rng } = node.network.host.runtime
+    const unasked = shuffle(
+      node.sampled().filter(({ peer }) => peer !== self),
+      rng,
+    )
     const peers: ResourcePeer[] = []
-    while (peers.length < count && unasked.length > 0) {
-      // `admit` may be slow, so it decides on all the missing peers at once.
-      const next = unasked.splice(0, count - peers.length)
-      const verdicts = await Promise.all(next.map(({ peer }) => node.network.admits(peer)))
-      for (const { peer, addresses, attributes } of next.filter((_, index) => verdicts[index])) {
-        node.network.know(peer, addresses)
-        peers.push(describePeer(node, peer, node.discovery.get(peer)?.attributes ?? attributes))
-      }
-    }
+    // `admit` may be slow, so it decides on all the missing peers at once.
+    while (peers.length < count && unasked.length > 0)
+      peers.push(...(await describeAdmitted(run, unasked.splice(0, count - peers.length))))
     return peers
   }
 
-  #requireNode(): OverlayNode {
-    if (!this.#node) throw usageError('the libp2p node is not started')
-    return this.#node
+  async members(): Promise<ResourcePeer[]> {
+    const run = this.#requireRun()
+    await run.node.waitUntilSettled(FIND_MS / 2, run.node.stopped)
+    const { descriptors, isExhausted, stats } = await run.node.sweep(FIND_MS)
+    if (!isExhausted || stats.failedCount > 0)
+      throw new RoostError('PEER_UNREACHABLE', `resourceDiscovery: could list only ${descriptors.length} members`, {
+        hint: "try again, or use find('true'), which yields the members that answer",
+      })
+    return describeAdmitted(run, descriptors)
+  }
+
+  /** Reports the attributes that no peer has. A node that is cut off cannot know them. */
+  async #checkNames(
+    node: Participant,
+    texts: readonly string[],
+    matches: readonly Candidate[],
+    { signal, timeoutMs }: { readonly signal: AbortSignal; readonly timeoutMs: number },
+  ): Promise<{ warnings: string[]; isMisspelt: boolean }> {
+    if (!node.seesAll()) return { warnings: [], isMisspelt: false }
+    const nodes: Parameters<typeof explainUnknownNames>[1] = {
+      list: () => node.known(),
+      find: async (query, limits) => {
+        const result = await node.discovery.find(query, { signal, timeoutMs: Math.min(timeoutMs, limits.timeoutMs) })
+        // An incomplete search does not show that an attribute is unknown.
+        return result.explanation.complete ? result : { candidates: [undefined] }
+      },
+    }
+    const errors = (await Promise.all(texts.map((text) => explainUnknownNames(text, nodes, matches)))).flat()
+    for (const error of errors) this.#reporter.report(`name ${String(error.data?.['name'])}`, error)
+    const isMisspelt = matches.length === 0 && errors.some(({ data }) => data?.['suggestion'] !== undefined)
+    return { warnings: errors.map(({ message }) => message), isMisspelt }
+  }
+
+  #requireRun(): Run {
+    if (!this.#run) throw usageError('the libp2p node is not started')
+    return this.#run
   }
 }
 
@@ -165,15 +260,17 @@ function checkExpression(where: string): void {
   parseUserExpression(where)
 }
 
-/** Copies the attributes, because they may belong to a signed descriptor. */
-function describePeer({ network }: OverlayNode, peer: PeerId, attributes: Attributes): ResourcePeer {
-  return { id: peerIdFromString(peer), multiaddrs: network.addressesOf(peer), attributes: structuredClone(attributes) }
-}
-
-function describeEvent(node: OverlayNode, event: MatchEvent): WatchEvent {
-  if (event.type === 'match') return { type: 'match', ...describePeer(node, event.id, event.attributes) }
-  if (event.type === 'unmatch') return { type: 'unmatch', id: peerIdFromString(event.id), reason: event.reason }
-  return { type: 'synced', isComplete: event.isComplete && node.seesAll() }
+/** Describes and stores the nodes that `admit` accepts. No stream to them has made it decide yet. */
+async function describeAdmitted({ node, found }: Run, descriptors: readonly Descriptor[]): Promise<ResourcePeer[]> {
+  const { network } = node
+  const peers = descriptors.map(async ({ peer, addresses, attributes }) => {
+    if (peer !== network.host.self && !(await network.admits(peer))) return []
+    network.know(peer, addresses)
+    const described = found.describe(peer, attributes)
+    await found.store(described)
+    return [described]
+  })
+  return (await Promise.all(peers)).flat()
 }
 
 /**

@@ -3,6 +3,9 @@ import type {
   ComponentLogger,
   Libp2p,
   Libp2pEvents,
+  Metrics,
+  PeerDiscovery,
+  PeerDiscoveryProvider,
   PeerId,
   PeerInfo,
   PeerStore,
@@ -10,6 +13,7 @@ import type {
   TypedEventTarget,
 } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import type { Datastore } from 'interface-datastore'
 import type { Attributes, AttributeValue, Explanation, RoostError } from '../../../overlay/index.ts'
 
 /** The options of `resourceDiscovery`. */
@@ -21,14 +25,19 @@ export interface ResourceDiscoveryInit {
    * is async or slow, queries use its last result. An `undefined` value is left out, and an invalid one is also reported.
    */
   readonly dynamicAttributes?: () => DynamicValues | PromiseLike<DynamicValues>
+  /** Makes this node search without joining the overlay, so that no node lists or finds it. Default: false. */
+  readonly clientMode?: boolean
   /** Addresses that end in `/p2p/ID`. Each is dialed at the start, and again whenever its peer is missing. */
   readonly bootstrap?: readonly (string | Multiaddr)[]
   /**
-   * Decides whether to talk to a peer, each time a stream opens. If it throws or takes over 10 s, the peer is refused.
+   * Decides whether to talk to a peer, each time a stream opens or the peer is announced. If it throws or takes over 10 s, the peer is refused.
    * Default: admit all.
    */
   readonly admit?: (peer: PeerId) => boolean | Promise<boolean>
-  /** Receives invalid dynamic attributes and failures of the callbacks above. Default: print a warning. */
+  /**
+   * Receives the reasons why this node cannot be found, misspelt queries, invalid dynamic attributes and failures of the
+   * callbacks above. Default: print a warning.
+   */
   readonly onError?: (error: RoostError) => unknown
   /** Separates overlays that share a libp2p network. Default: `roost`. */
   readonly protocolPrefix?: string
@@ -49,15 +58,17 @@ export interface ResourceDiscoveryComponents {
     isDialable?: Libp2p['isDialable']
     getMaxConnections?(): number
   }
-  readonly peerStore?: Pick<PeerStore, 'merge'>
+  readonly peerStore: Pick<PeerStore, 'merge'>
+  readonly datastore: Pick<Datastore, 'has' | 'get' | 'put'>
+  readonly metrics?: Metrics
   readonly registrar: {
     handle(protocol: string, ...rest: [Parameters<Libp2p['handle']>[1], Parameters<Libp2p['handle']>[2]]): Promise<void>
     unhandle(protocol: string): Promise<void>
   }
 }
 
-/** The service, as it appears in `node.services`. */
-export interface ResourceDiscovery {
+/** The service, as it appears in `node.services`. It emits `peer` for each member of its cell and each result. */
+export interface ResourceDiscovery extends PeerDiscovery, PeerDiscoveryProvider {
   /** This node's attributes, without the dynamic ones. */
   readonly attributes: Attributes
   /** Sets attributes, or removes those that are `undefined`. If it throws `ATTRIBUTE_INVALID`, nothing changes. */
@@ -71,6 +82,11 @@ export interface ResourceDiscovery {
   watch(where: string, options?: AbortOptions): AsyncGenerator<WatchEvent, void>
   /** Returns up to `count` random other nodes from the local view, without asking them. Default: the whole view. */
   sample(count?: number): Promise<ResourcePeer[]>
+  /**
+   * Returns the members of all cells with their static attributes, including this node, without asking each. Throws
+   * `PEER_UNREACHABLE` if a cell does not answer.
+   */
+  members(): Promise<ResourcePeer[]>
 }
 
 export interface FindOptions extends AbortOptions {
@@ -87,12 +103,17 @@ export interface FindOptions extends AbortOptions {
   readonly timeoutMs?: number
   /**
    * Receives the search's statistics, which say why it ended and whether any node failed to answer. `complete` is false
-   * if this node is alone or seems to be cut off. The loop waits up to 10 s for a promise, and throws its error.
+   * if this node is alone or seems to be cut off, or the query seems to be misspelt. The loop waits up to 10 s for a promise, and throws its error.
    */
-  readonly onEnd?: (explanation: Explanation) => void
+  readonly onEnd?: (summary: SearchSummary) => void
 }
 
-/** A node of the overlay. Connect to it with `node.dial(peer.multiaddrs)`. */
+export interface SearchSummary extends Explanation {
+  /** Explains each attribute in the query or rank that no peer has. */
+  readonly warnings: readonly string[]
+}
+
+/** A node of the overlay. Connect to it with `node.dial(peer.id)`. */
 export interface ResourcePeer extends PeerInfo {
   readonly attributes: Attributes
 }

@@ -1,42 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { KEEP_ALIVE } from '@libp2p/interface'
-import { noise } from '@libp2p/noise'
-import { tcp } from '@libp2p/tcp'
-import { yamux } from '@libp2p/yamux'
-import { createLibp2p, type Libp2pOptions } from 'libp2p'
-import { expect, onTestFinished, test } from 'vitest'
-import { resourceDiscovery, type ResourceDiscoveryInit, type WatchEvent } from '../../../../node/net/library/index.ts'
-
-const POLL = { timeout: 180_000, interval: 500 }
-
-async function start(init: ResourceDiscoveryInit = {}, options: Omit<Libp2pOptions, 'services'> = {}) {
-  const node = await createLibp2p({
-    addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
-    transports: [tcp()],
-    connectionEncrypters: [noise()],
-    streamMuxers: [yamux()],
-    ...options,
-    services: { resources: resourceDiscovery(init) },
-  })
-  onTestFinished(async () => node.stop())
-  return node
-}
-type Node = Awaited<ReturnType<typeof start>>
-
-async function search(node: Node, where = 'true', timeoutMs = 10_000): Promise<{ count: number; complete: boolean }> {
-  const result = { count: 0, complete: false }
-  const onEnd = async ({ complete }: { complete: boolean }): Promise<void> => {
-    await delay(1)
-    result.complete = complete
-  }
-  for await (const _peer of node.services.resources.find(where, { onEnd, timeoutMs })) result.count++
-  return result
-}
-
-function expectToFind(node: Node, count: number, where?: string): Promise<void> {
-  return expect.poll(() => search(node, where), POLL).toEqual({ count, complete: true })
-}
+import { expect, test } from 'vitest'
+import type { WatchEvent } from '../../../../node/net/library/index.ts'
+import { expectToFind, POLL, search, start, type Node } from './nodes.ts'
 
 test('a restarted bootstrap node is found again, and is not complete until then', async () => {
   const privateKey = await generateKeyPair('Ed25519')
