@@ -2,7 +2,16 @@ export { reportEmpty, requireCoverage, warnUnreached } from './coverage.ts'
 export { placedOf, unitName } from './elements.ts'
 export { after, shortId, usageText } from './format.ts'
 export type { ItemList } from './item-files.ts'
-export { expandItems, itemFileOf, itemLabels, listItems, type Expanded } from './items.ts'
+export {
+  earlyItemsOf,
+  expandItems,
+  itemFileOf,
+  itemLabels,
+  listItems,
+  relistItems,
+  UNLISTED_ITEM,
+  type Expanded,
+} from './items.ts'
 export { readActionRequest, sendJobAction, sendJobActionToAll, type ActionTargets } from './job-action.ts'
 export {
   allEvents,
@@ -19,7 +28,7 @@ export {
   type UnitName,
 } from './job-api.ts'
 export { leftOutNotes, type LeftOut } from './left-out.ts'
-export { checkInputs, INPUT_BYTES_MAX, withFolder, type InputSource } from './job-inputs.ts'
+export { checkInputs, INPUT_BYTES_MAX, withFolder, type EarlyItems, type InputSource } from './job-inputs.ts'
 export { reportInterruptions } from './interruptions.ts'
 export { fetchNode, fetchNodes, loadNames, loadNodeNamer, type Names, fetchPause } from './nodes.ts'
 export { readingHeaders } from './read-authorization.ts'

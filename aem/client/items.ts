@@ -15,7 +15,7 @@ import {
   type JobDescription,
   type JobFields,
 } from '../protocol/index.ts'
-import type { InputSource } from './job-inputs.ts'
+import type { EarlyItems, InputSource } from './job-inputs.ts'
 import type { ItemList } from './item-files.ts'
 import { matchPaths } from '../data/disk/index.ts'
 
@@ -24,24 +24,85 @@ const LABEL_CHARS_MAX = 60
 /** How many patterns a description records. A shell may have expanded one into thousands. */
 const PATTERNS_KEPT_MAX = 8
 
+/** Stands in for items that do not exist yet. An array that is submitted with it can only be cancelled. */
+export const UNLISTED_ITEM = 'roost-unlisted'
+
 /** A job's fields with `each` turned into an array, and the inputs that this adds. */
 export interface Expanded {
   readonly raw: JobFields
   readonly inputs: readonly InputSource[]
   /** The items as they are shown. */
-  readonly items?: readonly string[]
+  readonly items?: readonly string[] | undefined
   readonly notes?: readonly string[] | undefined
 }
 
-/** Expands `each`, whose paths are relative to `directory`. `known` replaces the items that it would find. */
-export async function expandItems(raw: JobFields, directory: string, known?: ItemList): Promise<Expanded> {
-  const run = Object.hasOwn(Object(raw['each']), 'commands') ? undefined : 'true'
-  const { each, array } =
-    raw['each'] === undefined ? {} : readDescription({ run, each: raw['each'], array: raw['array'] })
+/**
+ * Expands `each`, whose paths are relative to `directory`. `known` replaces the items that it would find. If the job
+ * `waits` for others that can change them, the items are provisional, and the caller must see to `relistItems`.
+ */
+export async function expandItems(
+  raw: JobFields,
+  directory: string,
+  known?: ItemList,
+  waits = Boolean(raw['after'] || raw['singleton']),
+): Promise<Expanded> {
+  const each = raw['each'] === undefined ? undefined : readEachAndArray(raw).each
   if (!each) return { raw, inputs: [] }
-  const { items, columns, notes } = known ?? (await listItems(each, directory))
-  if ((each.table === undefined) !== (columns === undefined))
+  if (known && (each.table === undefined) !== (known.columns === undefined))
     throw new RoostError('USAGE', '`each.table` needs rows, and other kinds of `each` need plain items')
+  if (known || !waits || isFixed(each, directory))
+    return withItems(raw, each, directory, known ?? (await listItems(each, directory)))
+  const early = { each, array: raw['array'], isMissing: false }
+  try {
+    return withItems(raw, each, directory, await listItems(each, directory), early)
+  } catch {
+    // If the error remains, `relistItems` throws it.
+    const { ownInput: _, ...source } = each
+    return withItems(
+      { ...raw, array: '1' },
+      source,
+      directory,
+      { items: [UNLISTED_ITEM] },
+      { ...early, isMissing: true },
+    )
+  }
+}
+
+export function earlyItemsOf({ inputs }: Pick<Expanded, 'inputs'>): EarlyItems | undefined {
+  return inputs.find(({ early }) => early)?.early
+}
+
+/** Replaces provisional items with those that the job's folder has now. */
+export async function relistItems<Job extends Expanded>(job: Job, { each, array }: EarlyItems): Promise<Job> {
+  const { array: _, ...fields } = job.raw
+  const { stage, each: { argumentsCount } = {} } = readDescription(job.raw)
+  const source = eachField({ ...each, ...(argumentsCount !== undefined && { argumentsCount }) })
+  const raw = { ...fields, each: source, ...(array !== undefined && { array }) }
+  const expanded = await expandItems(raw, stage.directory!, undefined, false)
+  const others = job.inputs.filter(({ isItem, early }) => !isItem && !early)
+  return { ...job, ...expanded, inputs: [...others, ...expanded.inputs] }
+}
+
+function readEachAndArray({ each, array }: JobFields): Pick<JobDescription, 'each' | 'array'> {
+  return readDescription({ run: Object.hasOwn(Object(each), 'commands') ? undefined : 'true', each, array })
+}
+
+/** Returns whether no job can change the items: they are names instead of patterns, or are listed outside the folder. */
+function isFixed(each: Each, directory: string): boolean {
+  const file = itemFileOf(each)
+  if (file === undefined) return each.files!.every((name) => existsSync(resolve(directory, name)))
+  const path = resolve(directory, file)
+  return file === '-' || nameIn(directory, file) === undefined || (existsSync(path) && !statSync(path).isFile())
+}
+
+function withItems(
+  raw: JobFields,
+  each: Each,
+  directory: string,
+  { items, columns, notes }: ItemList,
+  early?: EarlyItems,
+): Expanded {
+  const { array } = readEachAndArray(raw)
   const { files, commands, ownInput } = each
   const expanded = {
     ...each,
@@ -67,7 +128,7 @@ export async function expandItems(raw: JobFields, directory: string, known?: Ite
   const stage = (raw['stage'] ?? {}) as JobFields
   return {
     raw: mergeFields(raw, { ...fields, stage: { directory, here: stage['here'] || true } }),
-    inputs: [...named, list],
+    inputs: [...named, { ...list, ...(early && { early }) }],
     items: itemLabels(items, expanded),
     notes,
   }

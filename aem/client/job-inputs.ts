@@ -6,6 +6,7 @@ import {
   isInPlace,
   mergeFields,
   readDescription,
+  type Each,
   type JobDescription,
   type JobFields,
 } from '../protocol/index.ts'
@@ -35,6 +36,16 @@ export interface InputSource {
   readonly isItem?: boolean
   /** Whether the user did not name this very file. If it is a credential, it then stays behind. */
   readonly isImplied?: boolean
+  /** Set for a list of items that the job's dependencies can still change. */
+  readonly early?: EarlyItems
+}
+
+/** The fields from which a provisional list of items was made. */
+export interface EarlyItems {
+  readonly each: Each
+  readonly array: Plain | undefined
+  /** Whether the items could not be listed yet, so that a single one stands in for them. */
+  readonly isMissing: boolean
 }
 
 export interface JobWithInputs {
@@ -76,7 +87,7 @@ export async function withFolder<Job extends JobWithInputs>(
   { isDryRun = false } = {},
 ): Promise<Job> {
   for (const note of job.notes ?? []) context.output?.progress(note, 'warning')
-  checkItems(job.raw, job.inputs)
+  if (!job.inputs.some(({ early }) => early?.isMissing)) checkItems(job.raw, job.inputs)
   const sent = await sendFiles(context, job, isDryRun)
   // A file that cannot be inspected must not stop the submission.
   for (const note of await notesFor(sent).catch(() => [])) context.output?.progress(note, 'warning')

@@ -12,7 +12,15 @@ import {
   STAGE_COUNT_MAX,
   type JobFields,
 } from '../../protocol/index.ts'
-import { checkEnvironment, checkInputs, expandItems, inputsOf, type ItemList } from '../../client/index.ts'
+import {
+  checkEnvironment,
+  checkInputs,
+  earlyItemsOf,
+  expandItems,
+  inputsOf,
+  relistItems,
+  type ItemList,
+} from '../../client/index.ts'
 import { readSubmittedJobs } from '../job-file.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import { checked, type Plan } from './plan.ts'
@@ -46,6 +54,7 @@ export async function planFile(
     { ...jobFieldsOf(options), ...startFieldsOf(options), ...options.foreground },
     process.cwd(),
     known,
+    !options.listNow,
   )
   const { args = [], sbatch = [], wrap } = options
   const jobs = await readSubmittedJobs(context, file, {
@@ -75,12 +84,12 @@ export async function planFile(
       throw job.placed(malformedJob(['interactive'], 'only `roost run` can start an interactive job'))
     const fields = withImpliedFolder(withActiveEnvironment(job), expectsSlurm(job.script?.text ?? ''))
     const { run } = job.description
-    const {
-      raw,
-      inputs: added,
-      items,
-      notes,
-    } = overrides.items ? { ...overrides, raw: fields } : await expandItems(fields, directory, known)
+    const waits = Boolean(job.description.after || job.description.singleton) && !options.listNow
+    const expanded = overrides.items
+      ? { ...overrides, raw: fields }
+      : await expandItems(fields, directory, known, waits)
+    const early = earlyItemsOf(expanded)
+    const { raw, inputs: added, items, notes } = early && !waits ? await relistItems(expanded, early) : expanded
     const listed = inputsOf(job.description, directory)
       .map((input) => given.find(({ name }) => name === input.name) ?? input)
       .concat(localInputs(options).slice(STAGE_COUNT_MAX))

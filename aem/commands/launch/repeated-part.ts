@@ -54,6 +54,17 @@ async function failedElementsOf(context: CommandContext, past: PastJob): Promise
   if (failures.size === 0) return nothingToRepeat(past, unfinished.at(-1) ?? runs.at(-1)!)
   for (const { id } of unfinished)
     context.output.progress(`leaving out the unfinished elements of the rerun ${shortId(id)}`, 'warning')
+  // An array that never started may have been cancelled before its items were final.
+  const { each, after, wholeArray } = past.description
+  if (
+    each &&
+    after &&
+    !wholeArray &&
+    runs.length === 1 &&
+    isFinal(past.job.state) &&
+    past.job.startedAtMs === undefined
+  )
+    return { elements: undefined, runs }
   const failedRuns = new Set(failures.values())
   return {
     elements: [...failures.keys()].toSorted((one, other) => one - other),

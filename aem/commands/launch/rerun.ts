@@ -23,6 +23,7 @@ import {
   itemLabels,
   listItems,
   shortId,
+  UNLISTED_ITEM,
   type ItemList,
 } from '../../client/index.ts'
 import { forViewing } from '../arguments.ts'
@@ -146,15 +147,16 @@ export async function planRerun(
     raw: mergeFields(labelled, await linkedFilesFor(context, past.description)),
     repeats,
   })
-  const linked = (await withEarlierResults(context, unlinked)).raw as JobFields
+  const chained = checked(await withEarlierResults(context, unlinked))
+  const linked = chained.raw
   const continued = {
-    ...unlinked,
+    ...chained,
     raw: startsOver
       ? linked
       : part.runs.reduce((fields, run) => withContinuation(context, run, fields, { failed, deps }), linked),
   }
   const current = continued.raw === linked ? continued : await withStartLabel(context, continued)
-  const plan = { ...unlinked, raw: current.raw as JobFields, hasFormerDefaults: past.job.hasFormerDefaults }
+  const plan = { ...chained, raw: current.raw as JobFields, hasFormerDefaults: past.job.hasFormerDefaults }
   warnAboutDestination(context, past, { failed, plan })
   const { envFrom } = readDescription(plan.raw)
   const isCapturedAgain = envFrom && isInstalledEnvironment(envFrom.file) && overrides.envFrom === undefined
@@ -232,7 +234,7 @@ async function planFromFiles(
 ): Promise<Plan> {
   if (directory !== process.cwd()) context.output.progress(`using the files in ${directory}`)
   process.chdir(directory)
-  if ('words' in source) return planCommand(source.words, options, items)
+  if ('words' in source) return planCommand(source.words, options, items, past.description.after !== undefined)
   const { file, position, modifiedMs } = source
   // The controller could otherwise put variables such as LD_PRELOAD into a job that this machine signs.
   const isVerified = variables === variablesDigestOf(past.description)
@@ -263,6 +265,10 @@ async function planFromGrid(context: CommandContext, past: PastJob, overrides: J
       hint: 'start a new job with `roost run` or `roost submit`',
     })
   const items = await fetchItems(context, past)
+  if (items?.[0] === UNLISTED_ITEM)
+    throw new RoostError('CONFLICT', `job ${shortId(past.id)} was cancelled before it had any items`, {
+      hint: 'rerun it without --same, on the machine that has its folder',
+    })
   const remembered = Object.entries(recallExported(context, past.id) ?? {})
   const kept = remembered.filter(([name]) => !overrides.secret?.includes(name))
   const exported = kept.length > 0 ? Object.fromEntries(kept) : undefined

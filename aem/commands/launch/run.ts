@@ -46,7 +46,11 @@ export async function run(home: CommandContext, words: readonly string[], option
     })
   const mapped = await mapForSite(home, { run: words.length === 1 ? words.join('') : words })
   const { after, key, ...own } = options
-  const planned = await withDependencies(home, await planCommand([mapped.run].flat(), own), after)
+  const planned = await withDependencies(
+    home,
+    await planCommand([mapped.run].flat(), own, undefined, after !== undefined),
+    after,
+  )
   const plan = key === undefined ? planned : { ...planned, key }
   const { grids } = options
   const context =
@@ -68,19 +72,23 @@ async function withDependencies(context: CommandContext, plan: Plan, names: read
   if (names.length === 0) return plan
   const ids = await Promise.all(names.map(async (name) => (await findJob(context, name)).id))
   const after = [...new Set(ids)].map((job) => ({ job, on: 'done' }))
-  const { raw } = await withEarlierResults(context, { ...plan, raw: { ...plan.raw, after } })
-  return checked({ ...plan, raw: raw as JobFields })
+  return checked(await withEarlierResults(context, { ...plan, raw: { ...plan.raw, after } }))
 }
 
-/** Builds the job for a command line. `known` replaces the items of `--each`. */
-export async function planCommand(words: readonly string[], options: RunOptions, known?: ItemList): Promise<Plan> {
+/** Builds the job for a command line. `known` replaces the items of `--each`, which are provisional if it `waits` for other jobs. */
+export async function planCommand(
+  words: readonly string[],
+  options: RunOptions,
+  known?: ItemList,
+  waits = false,
+): Promise<Plan> {
   const fields = withImpliedFolder(descriptionFrom(words, options))
   const { raw, ...app } = options.open ? await (await loadWebApp()).planWebApp(fields) : { raw: fields }
   const typed = words.length === 1 ? { code: words[0] } : { words }
   // A job without local files also works in a directory that has been removed.
   if (!raw['stage'] && !raw['each'] && !raw['env-from'] && !options.open) return checked({ raw, inputs: [], typed })
   const directory = process.cwd()
-  const expanded = await expandItems(raw, directory, known)
+  const expanded = await expandItems(raw, directory, known, waits && !options.listNow)
   const inputs = [...localInputs(options), ...expanded.inputs]
   return checked({
     ...expanded,

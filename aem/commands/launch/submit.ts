@@ -5,6 +5,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { orderJobs, type JobText, type Link, type OrderedJob } from '../../description/index.ts'
 import { JOB_ID_CHARS, jobNumberOf, malformedJob, sandboxUrl, type JobFields, volumesOf } from '../../protocol/index.ts'
 import {
+  earlyItemsOf,
   findJob,
   INPUT_BYTES_MAX,
   sendJobAction,
@@ -18,7 +19,7 @@ import { finishJob, withEarlierResults } from '../results/index.ts'
 import { checkSizes, showJobs, searchKey } from './dry-run.ts'
 import { checkLateOption } from './operands.ts'
 import { planFile, type FileOptions } from './file-plans.ts'
-import { submitAndRemember, type Plan } from './plan.ts'
+import { checked, submitAndRemember, type Plan } from './plan.ts'
 import { warnAboutLogins, withLogins } from './staging-options.ts'
 import type { Submitted, Prospect } from '../../service/index.ts'
 
@@ -65,6 +66,9 @@ export async function submit(
   }
   if (dryRun) {
     for (const { raw } of jobs) warnAboutLogins(context, raw, options)
+    for (const [{ description }, plan] of planned)
+      if (earlyItemsOf(plan))
+        context.output.progress(`the items of ${description.name} will be listed when the jobs before it have ended`)
     await checkSizes(
       context,
       ordered.map((job) =>
@@ -163,7 +167,10 @@ export async function submitInOrder(
   const raws = new Map<JobText, Plain>()
   for (const { text } of ordered) raws.set(text, await withReservation(context, rawOf(text)))
   const accepted = new Map<JobText, Submitted>()
-  for (const job of ordered)
+  const isLate = ({ text }: OrderedJob): boolean =>
+    text.description.each !== undefined && earlyItemsOf(submissionOf(text, text.raw)) !== undefined
+  let hasWaited = false
+  for (const job of withLateJobsLast(ordered, isLate))
     try {
       const raw = raws.get(job.text)!
       const idOf = ({ job: other }: Link): string =>
@@ -171,15 +178,17 @@ export async function submitInOrder(
       const plan = submissionOf(job.text, withLinks(raw, job, idOf))
       // A retry with a key must describe the same job, even if a later step has removed an earlier one's results.
       const pipeline = [...accepted.values()].map(({ id }) => id)
+      hasWaited ||= isLate(job)
       const chained = await withEarlierResults(context, plan, pipeline)
-      const submitted = await submitAndRemember(context, { ...plan, raw: chained.raw as JobFields })
+      const submitted = await submitAndRemember(context, isLate(job) ? checked(chained) : chained)
       if (accepted.size === 0) warnIfUnderReplicated(context, submitted)
       accepted.set(job.text, submitted)
     } catch (thrown) {
       const ids = [...accepted.values()].map(({ id }) => id)
       // With a key, these may be existing jobs that have run for a long time. A retry with that key would also return
       // the cancelled jobs instead of creating new ones. A new key is not used again after a refusal.
-      if (key === undefined || (isNewKey && asRoostError(thrown).certain)) await cancelSubmitted(context, ids)
+      if (hasWaited) reportPartial(context, ordered, accepted)
+      else if (key === undefined || (isNewKey && asRoostError(thrown).certain)) await cancelSubmitted(context, ids)
       else
         for (const id of ids)
           context.output.progress(
@@ -189,6 +198,30 @@ export async function submitInOrder(
       throw thrown
     }
   return accepted
+}
+
+/** Moves the jobs that are submitted only after a wait, and those that follow them, behind the others. */
+function withLateJobsLast(ordered: readonly OrderedJob[], isLate: (job: OrderedJob) => boolean): OrderedJob[] {
+  const waitsCounts = new Map<JobText | string, number>()
+  for (const job of ordered) {
+    const { text, after, files } = job
+    // A singleton follows its namesakes, without a link to them.
+    const before = text.description.singleton ? [...waitsCounts.keys()] : [...after, ...files].map((link) => link.job)
+    waitsCounts.set(text, Math.max(0, ...before.map((one) => waitsCounts.get(one) ?? 0)) + Number(isLate(job)))
+  }
+  return ordered.toSorted((one, other) => waitsCounts.get(one.text)! - waitsCounts.get(other.text)!)
+}
+
+/** Says which jobs of a file the grid has. They may have run for hours, so they are not cancelled. */
+function reportPartial(
+  { output }: CommandContext,
+  ordered: readonly OrderedJob[],
+  accepted: ReadonlyMap<JobText, Submitted>,
+): void {
+  for (const { text } of accepted.size > 0 ? ordered : []) {
+    const id = accepted.get(text)?.id
+    output.progress(`${text.description.name} was ${id ? `submitted as job ${id}` : 'not submitted'}`, 'warning')
+  }
 }
 
 /** Maps the file's references to previously submitted jobs to their full ids. */
@@ -258,7 +291,10 @@ async function cancelSubmitted(context: CommandContext, ids: readonly string[]):
  */
 function fingerprintOf({ request }: JobText, { raw, inputs }: Plan): string | undefined {
   if (request === undefined) return undefined
-  const digests = inputs.map(digestOf)
+  // Provisional items change between a submission and its retry too.
+  const early = earlyItemsOf({ inputs })
+  const named = early ? inputs.filter((input) => !input.isItem && !input.early) : inputs
+  const digests = [...named.map(digestOf), ...(early ? [JSON.stringify([early.each, early.array])] : [])]
   return digests.includes(undefined) ? undefined : hash('sha256', JSON.stringify([request, raw['after'], digests]))
 }
 

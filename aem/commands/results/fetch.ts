@@ -30,7 +30,6 @@ import { FetchReport, filesText } from './report.ts'
 import { folderPath, isSubmitDirectory, requireSameBranch, uploadFor } from './submit-directory.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { reportFetched, resultSource } from './source.ts'
-import { staleItemsError } from './stale-items.ts'
 
 interface FetchOptions extends Partial<Pick<CurrentResults, 'repeatedElements'>> {
   readonly to: string
@@ -77,7 +76,6 @@ export async function bringBack(
       await fetchResults(context, plan, { to: '.', selection: { outputs }, updates: true }, report)
     const paths = [...new Set(report.files.map(({ path }) => path))]
     if (paths.length > 0) context.output.progress(`fetched ${filesText(paths.length, paths)}`)
-    if (plan.isArray && plan.after?.length) report.fail(await staleItemsError(context, plan.id))
     if (checksOutput) await warnOfScriptErrors(context, plan)
     report.throwIfIncomplete()
     if (!folder && outputs.length > 0) await reportFetched(context, plan)

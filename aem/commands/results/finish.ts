@@ -2,21 +2,24 @@ import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
 import { RUN_LABELS, type JobDescription, type JobFields } from '../../protocol/index.ts'
-import { jobEnd, requestJson, shortId, type Submittable } from '../../client/index.ts'
+import { earlyItemsOf, jobEnd, requestJson, shortId, type Expanded, type Submittable } from '../../client/index.ts'
 import type { BringBackOptions, BroughtBack } from './fetch.ts'
 import { warnOfLikelyCauses } from './likely-causes.ts'
 
 /** What the commands that start jobs do about results. The code behind it is loaded only for jobs that need it. */
 
-/** Adds the results of a job's dependencies to its folder (chain.ts). */
-export async function withEarlierResults(
+/** Adds the results of a job's dependencies to its folder (chain.ts), and waits for those that can change its items (late-items.ts). */
+export async function withEarlierResults<Job extends Submittable & Expanded>(
   context: CommandContext,
-  job: Submittable,
+  job: Job,
   pipeline?: readonly string[],
-): Promise<Submittable> {
-  const { after, singleton } = job.raw as JobFields
-  if (!after && !singleton) return withStartLabel(context, job)
-  return withStartLabel(context, await (await import('./chain.ts')).withEarlierResults(context, job, pipeline))
+): Promise<Job> {
+  const { after, singleton } = job.raw
+  const { raw } =
+    after || singleton ? await (await import('./chain.ts')).withEarlierResults(context, job, pipeline) : job
+  const [chained, early] = [{ ...job, raw }, earlyItemsOf(job)]
+  const final = early ? await (await import('./late-items.ts')).withFinalItems(context, chained, early) : chained
+  return { ...final, raw: (await withStartLabel(context, final)).raw }
 }
 
 /** Labels a partial rerun by the files that it starts with (repeated-elements.ts). It follows every change of those. */

@@ -470,26 +470,6 @@ test('files in HOME and /tmp arrive only on request, in their own directories, a
   expect(['roost-home/runs/a.pt', 'roost-tmp/state'].map((name) => project.read(name))).toEqual(['model\n', 'state\n'])
 })
 
-test.each([
-  ['parts/*', 'created 1 file (parts/ac)'],
-  [{ lines: 'list' }, 'rewrote list'],
-])('an array over %j fails if the step before it changes its items', async (each, change) => {
-  const split = 'mkdir -p parts out; split -l1 in parts/; ls parts/* >list'
-  const jobs = pipeline({ name: 'split', run: split }, { name: 'fit', each, run: 'cp {} out/{/}', after: 'split' })
-  const project = new Project(owner, { jobs, in: '1\n2\n' })
-  await project.sh(`roost run --here '${split}'`)
-  const same = await project.sh('roost submit --wait jobs')
-  expect(same.status, same.stderr).toBe(0)
-  project.write('in', '1\n2\n3\n')
-  for (const [command, status] of [
-    ['submit --wait jobs', 1],
-    ['wait @last', 1],
-    ['get @last', 7],
-  ] as const)
-    expect(await project.sh(`roost ${command}`)).toMatchObject({ status, stderr: expect.stringContaining(change) })
-  expect(await project.sh('roost rerun @last && cat out/*')).toMatchObject({ status: 0, stdout: '1\n2\n3\n' })
-})
-
 test('a Slurm script without directives runs in its folder', async () => {
   const project = new Project(owner, { job: '#!/bin/sh\ncd $SLURM_SUBMIT_DIR\nsort data >res\n', data: 'd\n' })
   await project.sh('roost submit --wait job')
