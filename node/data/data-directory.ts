@@ -29,7 +29,7 @@ export interface DataDirectory {
 export const DURABLE: AbstractPutOptions<string, Uint8Array> & { readonly sync: true } = { sync: true }
 
 const DATABASE = 'db'
-const PID_FILE = 'daemon.pid'
+export const PID_FILE = 'daemon.pid'
 
 /**
  * Opens the data directory, creating it if necessary. Sets its mode to 0700, checks that it is writable and locks it.

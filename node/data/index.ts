@@ -1,4 +1,4 @@
-export { DURABLE, isAlive, openDataDirectory } from './data-directory.ts'
+export { DURABLE, isAlive, openDataDirectory, PID_FILE } from './data-directory.ts'
 export type { DataDirectory, Store } from './data-directory.ts'
 export { CLIENT_MARKER, GUEST_FILE, LOG_NAME, SCOPED_TOKENS_NAME, SOCKET_NAME, TOKEN_NAME } from './names.ts'
 export { cloneError, readMarker, requireComplete, requireStartable, writeMarker, type Marker } from './markers.ts'

@@ -5,6 +5,7 @@ import { join, parse, resolve } from 'node:path'
 import { RoostError } from '../../overlay/index.ts'
 import type { Environment } from '../config/index.ts'
 import { writeFileAtomic } from '../data/index.ts'
+import { cron } from './cron.ts'
 import { launchd } from './launchd.ts'
 import { MARKER, markerOf, type Service, type ServiceDefinition, type ServiceManager } from './service.ts'
 import { systemd } from './systemd.ts'
@@ -17,12 +18,13 @@ const KINDS: readonly Kind[] = [
   { manager: 'systemd', scope: 'system' },
   { manager: 'systemd', scope: 'user' },
   { manager: 'launchd', scope: 'user' },
+  { manager: 'cron', scope: 'user' },
 ]
 
-const MAIN_FILE = /^roost\d*\.(service|plist)$/
+const MAIN_FILE = /^roost\d*\.(service|plist|sh)$/
 
 export function managerOf({ manager }: Kind): ServiceManager {
-  return { systemd, launchd }[manager]
+  return { systemd, launchd, cron }[manager]
 }
 
 export function canManage({ scope }: Kind): boolean {
@@ -106,7 +108,8 @@ function directoryOf({ manager, scope }: Kind, env: Environment): string {
   if (scope === 'system') return '/etc/systemd/system'
   const home = env['HOME'] || (orNothing(homedir) ?? '/')
   if (manager === 'launchd') return join(home, 'Library/LaunchAgents')
-  return join(env['XDG_CONFIG_HOME']?.startsWith('/') ? env['XDG_CONFIG_HOME'] : join(home, '.config'), 'systemd/user')
+  const config = env['XDG_CONFIG_HOME']?.startsWith('/') ? env['XDG_CONFIG_HOME'] : join(home, '.config')
+  return join(config, manager === 'cron' ? 'roost-cron' : 'systemd/user')
 }
 
 function read(path: string): string {

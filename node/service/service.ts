@@ -8,10 +8,10 @@ export const WATCHDOG_SECONDS = 15
 
 /** A service that runs the daemon of one data directory. */
 export interface Service {
-  readonly manager: 'systemd' | 'launchd'
+  readonly manager: 'systemd' | 'launchd' | 'cron'
   readonly scope: 'system' | 'user'
   readonly name: string
-  /** The directory of its unit files or property list. */
+  /** The directory of its unit files, property list or script. */
   readonly directory: string
   readonly dataDir: string
 }

@@ -16,7 +16,7 @@ import type { Flags } from '../action.ts'
 import { QuietExit } from '../failure.ts'
 import { get, send } from '../request.ts'
 import type { Session } from '../session.ts'
-import { canInstallService, describeBoot, findSetupProblems, SETUP_HINT } from './boot.ts'
+import { findBootManager, describeBoot, findSetupProblems, SETUP_HINT } from './boot.ts'
 import { localChecks, type Check } from './doctor-checks.ts'
 import { listTasks } from './doctor-tasks.ts'
 import { checkVersions } from './grid-versions.ts'
@@ -194,7 +194,7 @@ async function serviceChecks(dataDir: string, env: Environment, isDev: boolean):
   const service = findService(dataDir, env)
   if (!service) {
     const { detail, hint = '' } = await describeBoot(dataDir, env)
-    if (!isDev && hasGrid(dataDir) && (await canInstallService(dataDir, env))) warn('service', detail, hint)
+    if (!isDev && hasGrid(dataDir) && (await findBootManager(dataDir, env))) warn('service', detail, hint)
     return checks
   }
   const { name, manager } = service

@@ -9,7 +9,7 @@ import { findService, managerOf, type Launch, type Service, type ServiceDefiniti
 import type { Flags } from '../action.ts'
 import { QuietExit } from '../failure.ts'
 import { commandPrefix, createSession, type Session } from '../session.ts'
-import { findSetupProblems, SETUP_HINT } from './boot.ts'
+import { findBootManager, findSetupProblems, NO_MANAGER, SETUP_HINT } from './boot.ts'
 import { runningDaemon } from './own-daemon.ts'
 import { startService } from './service-start.ts'
 import { ownSettings } from './own-settings.ts'
@@ -45,7 +45,11 @@ export async function install(session: Session, _args: readonly string[], flags:
 
 /** Implements `--boot`: hands the running daemon to a service, as `roost service install` does. */
 export async function installForBoot(session: Session): Promise<void> {
-  const flags: Flags = { start: true }
+  const { dataDir } = await findTarget(session, {})
+  const { env } = session.host
+  const manager = findService(dataDir, env)?.manager ?? (await findBootManager(dataDir, env))
+  if (manager === undefined) throw new RoostError('SERVICE_FAILED', NO_MANAGER.detail, { hint: NO_MANAGER.hint })
+  const flags: Flags = { start: true, manager }
   const target = await findTarget(session, flags)
   const launch = await nextLaunch(session, target, flags)
   await apply(session, { target, service: await define(session, target, launch, flags), launch }, flags)
@@ -63,6 +67,8 @@ async function apply(
 ): Promise<boolean> {
   requirePermission(service)
   if (flags['start']) await requireManager(service)
+  // A crontab that cannot be read must fail before any file marks the service as installed.
+  if (service.manager === 'cron') await managerOf(service).state(service)
   let isChanged = await services.writeService(service)
   // Root writes nothing into another user's directory.
   if (!target.account) {
@@ -129,7 +135,8 @@ async function findTarget(session: Session, flags: Flags): Promise<Target> {
       throw new RoostError('CONFLICT', `${dataDir} has a ${installed.scope} service, not a ${asked} service`, {
         hint: `to switch, first run \`${installed.scope === 'system' ? 'sudo ' : ''}roost service uninstall\` as its user`,
       })
-    return { account, dataDir, installed, scope: asked ?? installed?.scope ?? (isRoot() ? 'system' : 'user') }
+    const usual = isRoot() && flags['manager'] !== 'cron' ? 'system' : 'user'
+    return { account, dataDir, installed, scope: asked ?? installed?.scope ?? usual }
   }
   if (typeof flags['runAs'] === 'string') return targetFor(flags['runAs'])
   const isInUse = ({ installed, dataDir }: Target): boolean => installed !== undefined || hasGrid(dataDir)
@@ -160,9 +167,9 @@ async function nextLaunch({ host, globals }: Session, { account, dataDir }: Targ
 async function define({ host }: Session, target: Target, launch: Launch, flags: Flags): Promise<ServiceDefinition> {
   const { account, dataDir, installed, scope } = target
   const asked = flags['manager'] ?? installed?.manager ?? (process.platform === 'darwin' ? 'launchd' : 'systemd')
-  const manager = asked === 'launchd' ? asked : 'systemd'
-  if (manager === 'launchd' && scope === 'system')
-    throw new RoostError('USAGE', 'under launchd, roost installs only an agent for a user', { hint: 'use --user' })
+  const manager = asked === 'launchd' || asked === 'cron' ? asked : 'systemd'
+  if (manager !== 'systemd' && scope === 'system')
+    throw new RoostError('USAGE', `under ${manager}, roost installs only a user's service`, { hint: 'use --user' })
   if (installed && installed.manager !== manager && !flags['dryRun'])
     throw new RoostError('CONFLICT', `${dataDir} already has a ${installed.manager} service`, {
       hint: 'run `roost service uninstall` first',
@@ -251,7 +258,7 @@ async function requireManager(service: Service): Promise<void> {
   const problem = await managerOf(service).problem(service)
   if (problem !== undefined)
     throw new RoostError('SERVICE_FAILED', problem, {
-      hint: '`roost service install --no-start` only writes the files; with another supervisor, run `roost up --service --watchdog 15s`',
+      hint: '`roost service install --no-start` only writes the files; without systemd, add `--manager cron`; with another supervisor, run `roost up --service --watchdog 15s`',
     })
 }
 

@@ -33,8 +33,14 @@ export function addServiceCommands(
       .option('--system', 'a system service, which only root can change')
       .option('--run-as <account>', "the system service for this Unix user's daemon")
 
-  withScope(add('install', 'install, enable and start a systemd unit or a launchd agent'))
-    .addOption(new Option('--manager <name>', 'the init system (default: detected)').choices(['systemd', 'launchd']))
+  withScope(add('install', 'install, enable and start a systemd unit, a launchd agent or a crontab entry'))
+    .addOption(
+      new Option('--manager <name>', 'the init system (default: launchd on macOS, otherwise systemd)').choices([
+        'systemd',
+        'launchd',
+        'cron',
+      ]),
+    )
     .option('--no-start', 'only write and enable it, for example in a machine image')
     .option('--reset', 'forget the flags and variables of earlier starts')
     .option('--dry-run', 'print the files and change nothing')

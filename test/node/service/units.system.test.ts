@@ -75,16 +75,6 @@ describe.skipIf(whyUnavailable(['systemd-analyze', 'python3']))('roost service',
     expect(readFileSync(join(units, 'roost.service'), 'utf8')).toBe('mine')
   })
 
-  test('--boot fails without systemd, and leaves the daemon running', async () => {
-    const here = machine()
-    const { status, stderr } = await here.run('up', '--boot')
-    expect({ status, stderr }).toEqual({
-      status: 1,
-      stderr: expect.stringContaining('will not start at boot: systemd is not running'),
-    })
-    expect((await here.run('down')).status).toBe(0)
-  })
-
   test('the daemon sends readiness and heartbeats to the notification socket', async () => {
     const here = machine()
     const path = (here.env['NOTIFY_SOCKET'] = join(here.home, 'notify'))
