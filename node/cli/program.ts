@@ -28,7 +28,7 @@ export function createProgram(session: Session): Command {
     .helpOption('-h, --help', 'show help for a command')
     .helpCommand('help [COMMAND]', 'show help for a command')
     .option('--json', 'print one JSON document instead of text')
-    .option('--verbose', 'print stack traces for errors')
+    .option('--verbose', 'print details, and stack traces for errors')
     .option('--data <dir>', "the daemon's data directory")
     .option('--config <file>', 'read only this configuration file')
     .option('--context <name>', 'use this context instead of the current one')
@@ -362,6 +362,7 @@ export function createProgram(session: Session): Command {
     .description('print a completion script for a shell')
     .addHelpText('after', examples('completion bash'))
     .argument('<shell>', 'bash, zsh or fish')
+    .argument('[words...]', 'after `--`: print the candidates for the last word instead, as the script asks for them')
     .action(lazily(actions.completion))
 
   return program

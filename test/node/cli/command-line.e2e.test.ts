@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { LAUNCHER } from '../../support/machine.ts'
 import { roost, type CommandOptions } from './command.ts'
 
 let home: string
@@ -243,19 +244,20 @@ describe('help and completion', () => {
     expect((await run([])).stdout).toBe(stdout)
   })
 
-  test.each(['bash', 'zsh', 'fish'])('%s completes commands, subcommands and flags', async (shell) => {
-    const { status, stdout } = await run(['completion', shell])
-    expect(status).toBe(0)
-    for (const word of ['find', 'label', 'rank', 'submit']) expect(stdout).toContain(word)
-  })
-
   test('bash completion depends on the preceding words', async () => {
     const { stdout: script } = await run(['completion', 'bash'])
     const completed = (...words: string[]): string[] => {
       const ask = `COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _roost; echo "\${COMPREPLY[*]}"`
-      const printed = execFileSync('bash', ['-c', `${script}\n${ask}`, 'bash', 'roost', ...words], { encoding: 'utf8' })
-      return printed.trim().split(' ')
+      const options = { encoding: 'utf8', env: { ...process.env, ...env } } as const
+      return execFileSync('bash', ['-c', `${script}\n${ask}`, 'bash', LAUNCHER, ...words], options)
+        .trim()
+        .split(' ')
     }
+    expect(completed('su')).toEqual(['submit'])
+    expect(completed('find', '--ra')).toEqual(['--rank'])
+    expect(completed('service', 'install', '--manager', '')).toEqual(['systemd', 'launchd', 'cron'])
+    expect(completed('job', 'convert', '--to', '=', 'j')).toEqual(['jsdl', 'jdl'])
+    expect(completed('logs', '')).toEqual(['@last'])
     expect(completed('fi')).toEqual(['find'])
     expect(completed('--json', 'no')).toEqual(['nodes', 'node'])
     expect(completed('node', '')).toEqual(

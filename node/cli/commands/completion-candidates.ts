@@ -1,0 +1,154 @@
+import { readdirSync } from 'node:fs'
+import type { Argument, Command, Option } from 'commander'
+import { printableLine } from '../../../lib/terminal/index.ts'
+import { readContexts } from '../../config/index.ts'
+import { childOf, documentedChildren } from '../command-tree.ts'
+import type { Session } from '../session.ts'
+
+export interface Candidate {
+  readonly word: string
+  readonly about?: string | undefined
+}
+
+type Source = (session: Session, prefix: string) => Promise<readonly Candidate[]> | readonly Candidate[]
+
+/** A key press must not hang on a daemon that does not answer. */
+const ANSWER_MS_MAX = 5_000
+const JOBS_COUNT_MAX = 50
+/** The length at which `ps` shows ids. */
+const ID_CHARS = 10
+/** The placeholders of values that a command checks itself, and lists in its help. */
+const ENUMERATED = /^(access|engine|format|kind|level|scopes|shell)$/
+/** Other members choose names, and a shell may insert a candidate without quoting it. */
+const PLAIN_WORD = /^[\p{L}\p{N}_@:/.+=,-]+$/u
+
+/** Returns the candidates for the last of a command line's words. */
+export async function candidatesFor(
+  session: Session,
+  program: Command,
+  words: readonly string[],
+): Promise<Candidate[]> {
+  const current = words.at(-1) ?? ''
+  const [, flag, value = current] = /^(--[^=]+=)(.*)/s.exec(current) ?? []
+  const before = [...words.slice(0, -1), ...(flag ? [flag.slice(0, -1)] : [])]
+  if (before.includes('--')) return []
+  const { command, option, operandsCount } = positionAfter(program, before)
+  let found: readonly Candidate[]
+  if (option) found = await valuesOf(session, option, value)
+  else if (flag) found = []
+  else if (current.startsWith('-')) found = flagsOf(program, command)
+  else {
+    const all = command.registeredArguments
+    const argument = all[operandsCount] ?? all.find(({ variadic }) => variadic)
+    const values = argument && before[0] !== 'help' ? await valuesOf(session, argument, value) : []
+    found = [...(operandsCount === 0 ? subcommandsOf(command) : []), ...values]
+  }
+  return found
+    .filter(({ word }) => word.startsWith(value) && PLAIN_WORD.test(word))
+    .map(({ word, about = '' }) => ({ word: (flag ?? '') + word, about: printableLine(about) }))
+}
+
+interface Position {
+  readonly command: Command
+  /** The flag whose value comes next. */
+  readonly option: Option | undefined
+  readonly operandsCount: number
+}
+
+function positionAfter(program: Command, words: readonly string[]): Position {
+  let command = program
+  let option: Option | undefined
+  let operandsCount = 0
+  for (const word of words) {
+    if (option) option = undefined
+    else if (word.startsWith('-'))
+      option = [...command.options, ...program.options].find(
+        (one) => one.required && [one.long, one.short].includes(word),
+      )
+    else if (word !== 'help' || command !== program) {
+      const child = operandsCount === 0 ? childOf(command, word) : undefined
+      if (child) command = child
+      else operandsCount++
+    }
+  }
+  return { command, option, operandsCount }
+}
+
+function subcommandsOf(command: Command): Candidate[] {
+  return [
+    ...documentedChildren(command).map((child) => ({
+      word: child.name(),
+      about: child.summary() || child.description(),
+    })),
+    ...(command.parent ? [] : [{ word: 'help', about: 'show help for a command' }]),
+  ]
+}
+
+function flagsOf(program: Command, command: Command): Candidate[] {
+  const options = [...new Set([...command.options, ...program.options])].filter(({ hidden }) => !hidden)
+  return [
+    ...options.flatMap(({ long, description }) => (long ? { word: long, about: description } : [])),
+    { word: '--help' },
+  ]
+}
+
+/** Returns the values of an argument or flag: its choices, or what its placeholder stands for. */
+async function valuesOf(session: Session, slot: Argument | Option, prefix: string): Promise<readonly Candidate[]> {
+  const placeholder = 'flags' in slot ? (/[<[](\w+)/.exec(slot.flags)?.[1] ?? '') : slot.name()
+  const choices = slot.argChoices ?? (ENUMERATED.test(placeholder) ? choicesIn(slot.description) : undefined)
+  if (choices) return choices.map((word) => ({ word }))
+  const source = sourceFor(placeholder, slot)
+  const fixed = source === jobs ? [{ word: '@last', about: 'the most recently submitted job' }] : []
+  try {
+    return [...fixed, ...((await source?.(session, prefix)) ?? [])]
+  } catch {
+    // A message about the daemon would garble the command line.
+    return fixed
+  }
+}
+
+/** Reads a description that lists the values, such as `yaml (default), jsdl or jdl`. */
+function choicesIn(description: string): string[] | undefined {
+  const plain = description.replaceAll(/ \([^)]*\)/g, '')
+  return /(?:^|: )((?:[a-z-]+, )*[a-z-]+ or [a-z-]+)(?:$|;)/.exec(plain)?.[1]?.split(/, | or /)
+}
+
+function sourceFor(placeholder: string, slot: Argument | Option): Source | undefined {
+  if (/^jobs?$/.test(placeholder)) return jobs
+  if (/^(node|machine)s?$/.test(placeholder)) return machines
+  if (/^volumes?$/.test(placeholder)) return volumes
+  if (slot.name() === 'context')
+    return ({ host }) => readContexts(host.env).contexts.map(({ name }) => ({ word: name }))
+  if (slot.description.includes('VOLUME:')) return slot.description.includes('local') ? filesOrVolumeRoots : volumeRoots
+  return undefined
+}
+
+const jobs: Source = async (session, prefix) => {
+  type Listed = { readonly id: string; readonly name: string; readonly status: string }
+  const { signer } = await session.sign('job.list', {})
+  const query = `all=true&reserved=false&user=${signer}&limit=${JOBS_COUNT_MAX}`
+  const { jobs: listed } = await ask<{ jobs: Listed[] }>(session, `/aem/jobs?${query}`)
+  const wordOf = (id: string): string => (prefix.length > ID_CHARS ? id : id.slice(0, ID_CHARS))
+  return listed.map(({ id, name, status }) => ({ word: wordOf(id), about: `${name}, ${status}` }))
+}
+
+const machines: Source = async (session) => {
+  const { nodes } = await ask<{ nodes: { name: string; state: string }[] }>(session, '/nodes')
+  return nodes.map(({ name, state }) => ({ word: name, about: state }))
+}
+
+const volumes: Source = async (session) => {
+  const listed = await ask<{ volumes: string[] }>(session, '/xfs/volumes')
+  return listed.volumes.map((word) => ({ word }))
+}
+
+const volumeRoots: Source = async (session, prefix) =>
+  (await volumes(session, prefix)).map(({ word }) => ({ word: `${word}:/` }))
+
+/** Leaves a word to the shell if a local file starts with it. */
+const filesOrVolumeRoots: Source = (session, prefix) =>
+  readdirSync('.').some((name) => name.startsWith(prefix)) ? [] : volumeRoots(session, prefix)
+
+async function ask<Reply>(session: Session, path: string): Promise<Reply> {
+  return (await (await session.fetch(path, { signal: AbortSignal.timeout(ANSWER_MS_MAX) })).json()) as Reply
+}
