@@ -30,7 +30,7 @@ export {
 export { leftOutNotes, type LeftOut } from './left-out.ts'
 export { checkInputs, INPUT_BYTES_MAX, withFolder, type EarlyItems, type InputSource } from './job-inputs.ts'
 export { reportInterruptions } from './interruptions.ts'
-export { fetchNode, fetchNodes, loadNames, loadNodeNamer, type Names, fetchPause } from './nodes.ts'
+export { fetchNode, fetchNodes, loadNames, loadNodeNamer, nodesText, type Names, fetchPause } from './nodes.ts'
 export { readingHeaders } from './read-authorization.ts'
 export { findReservation, withReservation } from './reservation-name.ts'
 export { isTransient, pause, RESUME_WITHIN_MS, resuming, type ResumePolicy } from './resuming.ts'

@@ -1,8 +1,12 @@
 import type { CommandContext } from '../../overlay/contract/index.ts'
-import { loadMemberNames, type MemberNames, type Attributes } from '../../overlay/index.ts'
+import { listText, loadMemberNames, type MemberNames, type Attributes } from '../../overlay/index.ts'
 import { shortId } from './format.ts'
 import { describePause } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
+
+const NAMED_COUNT_MAX = 3
+/** How long a name may hold up a job's output. */
+const NAME_WITHIN_MS = 5_000
 
 interface NamedNode {
   readonly id: string
@@ -17,6 +21,17 @@ type NodeNamer = (id: string) => string
 /** Finds a node by name, id or id prefix. */
 export async function fetchNode(context: CommandContext, name: string): Promise<NamedNode> {
   return (await (await context.fetch(`http://roost/nodes/${encodeURIComponent(name)}`)).json()) as NamedNode
+}
+
+/** Names a few nodes, as in `lab-1, lab-2, lab-3 and 5 more`. Uses the short id for a node whose name is unavailable. */
+export async function nodesText(context: CommandContext, ids: readonly string[]): Promise<string> {
+  const distinct = [...new Set(ids)]
+  const nameOf = async (id: string): Promise<string> => {
+    const signal = AbortSignal.timeout(NAME_WITHIN_MS)
+    return ((await (await context.fetch(`http://roost/nodes/${id}`, { signal })).json()) as NamedNode).name
+  }
+  const names = await Promise.all(distinct.slice(0, NAMED_COUNT_MAX).map((id) => nameOf(id).catch(() => shortId(id))))
+  return listText(distinct.length > names.length ? [...names, `${distinct.length - names.length} more`] : names)
 }
 
 /** Fetches node names for text output. A node whose name is unavailable or not unique is shown by its short id. */

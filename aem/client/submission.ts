@@ -232,7 +232,7 @@ function contentOf(statement: Uint8Array<ArrayBuffer>, files: readonly ReadInput
 
 /** Warns if the grid is too small, or too much of it is down, to replicate the job fully. */
 export function warnIfUnderReplicated(
-  { output, last }: CommandContext,
+  { output }: CommandContext,
   { copies, copiesWanted, isInterim, gateway = 'this machine' }: Submitted,
 ): void {
   if (isInterim)
@@ -241,14 +241,11 @@ export function warnIfUnderReplicated(
       'warning',
     )
   if (copies >= copiesWanted) return
-  // In a small grid this is the normal state, so people are told once a day.
-  const notice = `${copies} ${new Date().toDateString()}`
-  if (!output.json) {
-    if (last.get('replicas') === notice) return
-    last.set('replicas', notice)
-  }
   const where = copies === 1 ? `only on ${gateway}` : `on ${copies} machines`
-  output.progress(`the job log is stored ${where} (${copiesWanted} replicas once enough machines are up)`, 'warning')
+  const text = `the job log is stored ${where} (${copiesWanted} copies once enough machines are up)`
+  // In a small grid this is the normal state, and only a single copy is at risk.
+  if (copies === 1 || output.json) output.progress(text, 'warning', text)
+  else output.detail?.(text)
 }
 
 /** Resolves a description's input files against `directory`. */

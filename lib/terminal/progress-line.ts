@@ -20,12 +20,14 @@ export class ProgressLine {
   readonly #isTerminal: boolean
   readonly #startMs = performance.now()
   #silentMs = SILENT_MS
-  #nextMs = this.#startMs + SILENT_MS
+  #nextMs: number
   #isDrawn = false
 
-  constructor(output: Pick<Output, 'json' | 'progress'>) {
+  /** `loggedAfterMs` is the delay before the first line without a terminal, where lines stay. */
+  constructor(output: Pick<Output, 'json' | 'progress' | 'isQuiet'>, loggedAfterMs = SILENT_MS) {
     this.#output = output
-    this.#isTerminal = process.stderr.isTTY && !output.json
+    this.#isTerminal = process.stderr.isTTY && !output.json && !output.isQuiet?.()
+    this.#nextMs = this.#startMs + (this.#isTerminal ? SILENT_MS : loggedAfterMs)
   }
 
   /** The time since the command started. */

@@ -29,13 +29,14 @@ export async function runCommandLine(args: readonly string[], host: CommandLineH
     session = createSession(host, globals, warnings, scan.rest)
     await run(args, scan, session)
   } catch (error) {
+    if (!(error instanceof QuietExit && error.status === EXIT.ok)) session?.output.setQuiet?.(false)
     if (session && !globals.json && error instanceof RoostError && !ABOUT_IDS.has(error.code))
       error.message = await withNames(error.message, session)
     if (!(error instanceof QuietExit))
       return reportFailure(error, host.stderr, { ...globals, warnings: warnings.list() })
     status = error.status
   }
-  if (warnings.list().length > 0) host.stderr.write(`${printableJson({ warnings: warnings.list() })}\n`)
+  if (globals.json && warnings.list().length > 0) host.stderr.write(`${printableJson({ warnings: warnings.list() })}\n`)
   return status
 }
 

@@ -1,7 +1,7 @@
 import type { Writable } from 'node:stream'
 import type { Output } from '../../overlay/contract/index.ts'
 import { printable, printableJson } from '../../lib/terminal/index.ts'
-import type { Warnings } from './warnings.ts'
+import { Warnings } from './warnings.ts'
 import { statusOf, StdoutFile } from './stdout-file.ts'
 import { formatTable } from './table.ts'
 
@@ -13,14 +13,21 @@ export interface Streams {
   readonly stderr: Writable
 }
 
+interface OutputOptions {
+  readonly json: boolean
+  readonly verbose?: boolean
+  /** Returns whether a note on a topic is worth printing. Default: always. */
+  readonly isNews?: (topic: string) => boolean
+}
+
 /**
  * Creates a command's output: results go to stdout and everything else to stderr. With `--json`, stdout has only JSON
  * and nothing is written to stderr; warnings are added to `warnings` instead.
  */
 export function createOutput(
   { stdout, stderr }: Streams,
-  { json }: { readonly json: boolean },
-  warnings?: Warnings,
+  { json, verbose = false, isNews = () => true }: OutputOptions,
+  warnings = new Warnings(),
 ): Output {
   const printed = async (): Promise<void> => {
     if (stdout.writableNeedDrain) await new Promise((resolve) => stdout.once('drain', resolve))
@@ -35,6 +42,7 @@ export function createOutput(
     file?.count(stream, Buffer.byteLength(data), author)
     stream.write(data)
   }
+  const note = (text: string): void => send(stderr, `${printable(text)}\n`)
   let lastWarning: string | undefined
   return {
     json,
@@ -73,11 +81,22 @@ export function createOutput(
       if (!json) send(stream === 'stdout' ? stdout : stderr, bytes, author)
     },
     erase: (author) => file?.erase(author) === true,
-    progress(text, level) {
+    progress(text, level, topic) {
       if (text === lastWarning) return
       if (level === 'warning') lastWarning = text
-      if (!json) send(stderr, `${printable(text)}\n`)
-      else if (level === 'warning') warnings?.add(text)
+      if (json || warnings.isQuiet) {
+        if (level === 'warning') warnings.add(text)
+      } else if (topic === undefined || verbose || isNews(topic)) note(text)
     },
+    detail(text) {
+      if (verbose && !json && !warnings.isQuiet) note(text)
+    },
+    setQuiet(isQuiet) {
+      if (json) return
+      warnings.isQuiet = isQuiet
+      for (const text of warnings.list()) note(text)
+      warnings.clear()
+    },
+    isQuiet: () => warnings.isQuiet,
   }
 }

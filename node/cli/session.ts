@@ -20,6 +20,7 @@ import { QuietExit } from './failure.ts'
 import type { Globals } from './globals.ts'
 import { noteInvocation } from './invocation.ts'
 import { lastIds, type Last } from './last.ts'
+import { claimNews } from './news.ts'
 import { createOutput, type Streams } from './output.ts'
 import { pluginCatalog } from './plugin-catalog.ts'
 import type { Warnings } from './warnings.ts'
@@ -62,7 +63,7 @@ export function createSession(
   warnings?: Warnings,
   args: readonly string[] = [],
 ): Session {
-  const output = createOutput(host, globals, warnings)
+  const output = createOutput(host, { ...globals, isNews: (topic) => claimNews(session.stateDir, topic) }, warnings)
   // Select once, so that `roost context use` does not affect a command that is running.
   let selected: Context | undefined
   const context = (): Context | undefined => (selected ??= selectContext(globals, host.env))

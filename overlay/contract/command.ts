@@ -103,7 +103,14 @@ export interface Output {
   drained?(): Promise<void>
   /**
    * Prints a line to stderr. Use the level `warning` for anything that was skipped, ignored or left at risk. With
-   * `--json`, warnings are reported when the command ends, and other lines are dropped.
+   * `--json`, warnings are reported when the command ends, and other lines are dropped. A line with a `topic` is printed
+   * only if the user has not been told about that topic lately, or with `--verbose`.
    */
-  progress(text: string, level?: 'warning'): void
+  progress(text: string, level?: 'warning', topic?: string): void
+  /** Prints a line to stderr with `--verbose` only. */
+  detail?(text: string): void
+  /** Drops other lines than warnings from now on, and holds those until the command fails. False prints what is held. */
+  setQuiet?(isQuiet: boolean): void
+  /** Returns whether progress bars must stay hidden. */
+  isQuiet?(): boolean
 }

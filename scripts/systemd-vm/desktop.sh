@@ -46,7 +46,7 @@ start_container() {
 
 form_grid() {
   by friend 'roost up --boot --name friend --port 7001 && roost invite' | tee invitation
-  grep 'the service roost starts the daemon at boot' invitation
+  grep ', and starts at boot;' invitation
   by owner "roost join $(grep -o -m1 'roost1-[^ ]*' invitation) --name owner --port 7002 --availability sometimes" | tee joined
   grep 'no service starts the daemon after a reboot' joined
   by owner 'sudo roost service install'

@@ -30,7 +30,7 @@ const PRELUDE = `outage() { touch begun; until [ -e away ]; do sleep 0.05; done;
 const SCRIPTS = {
   attached: `n1 run $ON2 "$gated" >run & run=$!; started run
     n1 logs -f @last >logs & logs=$!; started logs
-    id=$(sed -n 's/^job \\([0-9a-z]*\\)$/\\1/ip' ../log)
+    id=$(sed -n 's/^job \\([0-9a-z]*\\) on .*$/\\1/ip' ../log)
     curl -sSfN --unix-socket "$SOCKET" "http://roost/v1/jobs/$id/logs?follow=true&stream=stdout" >api & api=$!
     started api; n1 job signal @last USR1; outage
     wait $run; same run; wait $logs; same logs; wait $api; same api`,

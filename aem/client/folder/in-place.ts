@@ -26,7 +26,11 @@ export async function mountedFields({ output }: FolderContext, job: FolderJob): 
     return undefined
   }
   const from = `${mount.volume}:${mount.path}`
-  output?.progress(`running in place: the job's nodes mount ${from} at ${mount.directory}`)
+  output?.progress(
+    `running in place: the job's nodes mount ${from} at ${mount.directory}`,
+    undefined,
+    `${directory} mounted`,
+  )
   const isListed = mounts.some((one) => one.directory === mount.directory && `${one.volume}:${one.path}` === from)
   return {
     stage: { directory, mounted: true },
@@ -46,7 +50,11 @@ export async function inPlaceFields(context: FolderContext, job: FolderJob): Pro
   const obstacle =
     obstacleInView(job) ?? obstacleIn(job) ?? (await obstacleInGrid(context, mergeFields(job.raw, { stage })))
   if (obstacle === undefined) {
-    context.output?.progress(`running in place: ${job.directory} is on a shared file system`)
+    context.output?.progress(
+      `running in place: ${job.directory} is on a shared file system`,
+      undefined,
+      `${job.directory} shared`,
+    )
     return stage
   }
   context.output?.progress(

@@ -2,7 +2,6 @@ import { existsSync, realpathSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { encode } from 'cborg'
-import type { Output } from '../../../overlay/contract/index.ts'
 import { asRoostError, free, RoostError } from '../../../overlay/index.ts'
 import {
   ask,
@@ -55,6 +54,9 @@ const UNCUT_ENTRIES_MAX = 4_000
 /** The longest job that is sent along with its folder, so that its likely workers get the folder early. */
 const PLANNED_JOB_BYTES_MAX = 16 * 1024
 
+/** Without a terminal, only an upload that takes longer reports its progress. */
+const LOGGED_AFTER_MS = 10_000
+
 /** Stores a job's files in the grid, unless it can run in place. Returns the fields to add to it. */
 export async function sendFolder(context: FolderContext, job: FolderJob): Promise<JobFields> {
   const mounted = await mountedFields(context, job)
@@ -91,8 +93,7 @@ export async function previewFolder(context: FolderContext, job: FolderJob): Pro
     context.output?.progress(
       `a full, uncompressed copy to another machine: ${copyTimeText(estimateCopy(bytes, rates))}`,
     )
-  reportOmissions(context.output, job, selection)
-  suggestOwnInput(context.output, job, selection)
+  for (const { text, level } of notesOn(job, selection)) context.output?.progress(text, level)
   return undefined
 }
 
@@ -118,7 +119,7 @@ class Upload {
     this.#job = job
     this.#inputs = inputs
     this.#cache = cacheFor(inputs)
-    this.#line = context.output && new ProgressLine(context.output)
+    this.#line = context.output && new ProgressLine(context.output, LOGGED_AFTER_MS)
     // Inputs that the user has named are sent whatever their size.
     this.#isSizeAccepted = job.yes || !job.description.stage.here
   }
@@ -194,9 +195,12 @@ class Upload {
 
     this.#line?.end()
     const newContent = this.#sentBytes === 0 ? 'nothing' : sizeText(this.#sentBytes)
-    output?.progress(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${newContent} new)`)
-    reportOmissions(output, this.#job, selection, local.growing)
-    suggestOwnInput(output, this.#job, selection)
+    output?.detail?.(`sent ${subjectOf(this.#job)}: ${contentsText(selection)} (${newContent} new)`)
+    for (const { text, level, topic } of notesOn(this.#job, selection))
+      if (topic === undefined) output?.detail?.(text)
+      else output?.progress(text, level, `${this.#job.directory} ${topic}`)
+    if (local.growing.length > 0)
+      output?.progress(`still being written, and sent in part: ${namesText(local.growing)}`, 'warning')
     const outside = this.#inputs.filter(({ name, file }) => resolve(file) !== resolve(this.#job.directory, name))
     journal?.recordUpload(snapshot.sha256, {
       readAtMs,
@@ -272,46 +276,54 @@ function homeConcern(path: string): string | undefined {
   return ['/home', '/Users'].includes(dirname(real)) ? `${path} is a home directory` : undefined
 }
 
-/** Reports what is sent although it is ignored, what is not sent, and what may not work on another machine. */
-function reportOmissions(
-  output: Output | undefined,
-  job: FolderJob,
-  selection: SettledSelection,
-  growing: readonly string[] = [],
-): void {
+interface Note {
+  readonly text: string
+  readonly level?: 'warning'
+  /** What makes the note news for its folder. A note without one is a detail. */
+  readonly topic?: string
+}
+
+/** Describes what is sent although it is ignored, what is not sent, and what may not work on another machine. */
+function notesOn(job: FolderJob, selection: SettledSelection): Note[] {
+  const notes: Note[] = []
+  const warn = (text: string): void => void notes.push({ text, level: 'warning', topic: text })
   if (selection.results.some(({ type }) => type === 'file'))
-    output?.progress(
-      `including ignored results of earlier jobs: ${contentsText({ entries: selection.results })}; leave them out with --fresh or .roostignore`,
-    )
-  const notes: readonly [string, readonly string[]][] = [
-    ['not sent (.gitignore, .roostignore)', selection.ignored],
+    notes.push({
+      text: `including ignored results of earlier jobs: ${contentsText({ entries: selection.results })}; leave them out with --fresh or .roostignore`,
+      topic: 'results',
+    })
+  // A directory with the user's own files has its own note, and the others belong to tools.
+  const ignored = Object.groupBy(selection.ignored, (path) => (/\/$|(^|\/)\.git$/.test(path) ? 'directories' : 'files'))
+  if (ignored.directories) notes.push({ text: `not sent (ignored directories): ${namesText(ignored.directories)}` })
+  const omissions: readonly [string, readonly string[]][] = [
+    ['not sent (.gitignore, .roostignore)', ignored.files ?? []],
     ['cannot run git, so ignored files are not sent even if it tracks them', selection.unreadRepositories],
     ["not sent (roost's own keys and data)", selection.withheld],
     ['not sent (sockets, pipes and devices)', selection.special],
-    ['still being written, and sent in part', growing],
   ]
-  for (const [label, names] of notes) {
-    const shown = names.toSorted((one, other) => one.length - other.length).slice(0, NAMES_COUNT_MAX)
-    const more = names.length > shown.length ? ` and ${names.length - shown.length} more` : ''
-    if (names.length > 0) output?.progress(`${label}: ${shown.sort().join(', ')}${more}`, 'warning')
-  }
+  for (const [label, names] of omissions) if (names.length > 0) warn(`${label}: ${namesText(names)}`)
   const { dataDirectories: directories, credentials, outwardLinks: links } = selection
   const leftOut = { directories, credentials, links }
-  for (const note of leftOutNotes(leftOut)) output?.progress(note, 'warning')
+  for (const text of [...leftOutNotes(leftOut), ...ownInputAdvice(job, selection)]) warn(text)
   if (directories.length + credentials.length + links.length > 0) job.onLeftOut(leftOut)
+  return notes
 }
 
-function suggestOwnInput(output: Output | undefined, { description, inputs }: FolderJob, { entries }: Selection): void {
+function namesText(names: readonly string[]): string {
+  const shown = names.toSorted((one, other) => one.length - other.length).slice(0, NAMES_COUNT_MAX)
+  return shown.sort().join(', ') + (names.length > shown.length ? ` and ${names.length - shown.length} more` : '')
+}
+
+function ownInputAdvice({ description, inputs }: FolderJob, { entries }: Selection): string[] {
   const items = new Set(inputs.filter(({ isItem }) => isItem).map(({ name }) => name))
-  if (items.size < 2 || description.each?.ownInput) return
+  if (items.size < 2 || description.each?.ownInput) return []
   const isInItem = (path: string): boolean => path !== '' && (items.has(path) || isInItem(parentOf(path)))
   let bytes = 0
   for (const entry of entries) if (entry.type === 'file' && isInItem(entry.path)) bytes += entry.size
-  if (bytes - bytes / items.size > UNNEEDED_BYTES_MAX)
-    output?.progress(
-      `every element gets all ${items.size} inputs (${sizeText(bytes)}); if each reads only its own, add --own-input`,
-      'warning',
-    )
+  if (bytes - bytes / items.size <= UNNEEDED_BYTES_MAX) return []
+  return [
+    `every element gets all ${items.size} inputs (${sizeText(bytes)}); if each reads only its own, add --own-input`,
+  ]
 }
 
 /** Summarises a selection: `12 files, 3.4 MiB`. */

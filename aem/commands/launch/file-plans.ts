@@ -74,7 +74,8 @@ export async function planFile(
     throw new RoostError('USAGE', `--name cannot rename the jobs in ${file}, because they refer to each other by name`)
   for (const { notes } of jobs) for (const note of notes) context.output.progress(note, 'warning')
   if (!jobs[0]?.flags?.quiet)
-    for (const { remarks = [] } of jobs) for (const remark of remarks) context.output.progress(remark)
+    for (const { remarks = [] } of jobs)
+      for (const remark of remarks) context.output.progress(remark, undefined, remark)
   const directory = file === '-' ? process.cwd() : dirname(resolve(file))
   const modifiedMs = wrap === undefined ? modifiedMsOf(file) : 0
   const given = [...localInputs(options), ...jobs.flatMap(({ inputs = [] }) => inputs)]

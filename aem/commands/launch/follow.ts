@@ -1,6 +1,5 @@
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
-import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { inLocalTime } from '../../../lib/terminal/index.ts'
+import type { CommandContext, Output } from '../../../overlay/contract/index.ts'
 import { elementCountOf, readDescription, type JobDescription } from '../../protocol/index.ts'
 import { sendJobAction, shortId } from '../../client/index.ts'
 import { prepareAttachment } from '../interactive/index.ts'
@@ -8,16 +7,20 @@ import {
   awaitBackups,
   bringBack,
   checkSweepOptions,
+  reportEnd,
   sweepOutputOf,
   type SweepOptions,
   warnOfLikelyCauses,
   watchJob,
 } from '../results/index.ts'
 import type { ItemProgress } from './item-progress.ts'
+import { JobLine } from './job-line.ts'
 import { submitPlan, type Plan } from './plan.ts'
 
 /** The status of a program that was ended by SIGPIPE. */
 const EXIT_BROKEN_PIPE = 141
+/** How much of a job's stderr is searched for the cause of a failure. */
+const TAIL_BYTES_MAX = 8 * 1024
 /** A signal that never aborts, for requests that must be sent after Ctrl-C. */
 const NEVER = new AbortController().signal
 
@@ -32,9 +35,10 @@ export async function runInForeground(context: CommandContext, plan: Plan, optio
   const attachment = interactive && (await prepareAttachment(context, interactive, plan.page))
   using streams = new OutputGuard()
   const { id, leftOut } = await submitPlan(context, plan)
-  context.output.progress(`job ${id}`)
+  const line = new JobLine(context, id, description)
   const progress = await progressOf(context, description, plan)
-  const watching = progress ? { ...context, output: progress.output } : context
+  const errors = new ErrorTail(progress?.output ?? line.output)
+  const watching = { ...context, output: errors.output }
   const leaving = new AbortController()
   const stop = async (reason: string, note = `: ${reason}`): Promise<void> => {
     watching.output.progress(`cancelling job ${id}${note}`)
@@ -53,7 +57,8 @@ export async function runInForeground(context: CommandContext, plan: Plan, optio
     items: plan.items,
     signal: leaving.signal,
     muted: streams.closed,
-    onEvent(event) {
+    async onEvent(event) {
+      await line.handleEvent(event)
       attachment?.handleEvent(id, event)
       progress?.handleEvent(event)
     },
@@ -66,10 +71,12 @@ export async function runInForeground(context: CommandContext, plan: Plan, optio
       })
     })
     .finally(() => {
+      line.announce()
       attachment?.close()
       progress?.close()
     })
   const { state, exitCode, reason, readError } = ended
+  if (state !== 'done') context.output.setQuiet?.(false)
   warnOfLikelyCauses(context, id, state)
   const [back] = await Promise.all([stage.here && bringBack(context, id), array && awaitBackups(context, id)])
   context.output.document({
@@ -81,7 +88,7 @@ export async function runInForeground(context: CommandContext, plan: Plan, optio
     ...back?.report,
     ...(progress && { failed: progress.failed }),
   })
-  if (state !== 'done') context.output.progress(`job ${id} ${state}: ${inLocalTime(reason)}`)
+  if (state !== 'done') await reportEnd(context, { id, description, errors: errors.text }, ended)
   if (isWorkedIn && !stage.here && state !== 'done' && attachment?.hasStarted)
     context.output.progress(`\`roost get ${shortId(id)} --all\` fetches the files that the job has written`)
   progress?.report(id)
@@ -122,6 +129,27 @@ async function cancel(context: CommandContext, id: string, reason: string): Prom
     const error = asRoostError(thrown)
     context.output.progress(`job ${id} was not cancelled: ${error.message}; try \`roost cancel ${id}\``, 'warning')
     return false
+  }
+}
+
+/** Keeps the end of what a job has printed on stderr. */
+class ErrorTail {
+  readonly output: Output
+  #tail = Buffer.alloc(0)
+
+  constructor(output: Output) {
+    this.output = {
+      ...output,
+      write: (stream, bytes, author) => {
+        if (stream === 'stderr')
+          this.#tail = Buffer.concat([this.#tail, bytes.subarray(-TAIL_BYTES_MAX)]).subarray(-TAIL_BYTES_MAX)
+        output.write(stream, bytes, author)
+      },
+    }
+  }
+
+  get text(): string {
+    return this.#tail.toString()
   }
 }
 

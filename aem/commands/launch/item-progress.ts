@@ -13,8 +13,9 @@ export interface FailedElement {
 const NEWLINE = 0x0a
 const BAR_CELLS = 20
 const REDRAW_MS = 200
-/** Without a terminal, a line is printed each time another 10% has finished. */
+/** Without a terminal, a line is printed each time another 10% has finished, unless the last one is recent. */
 const LINES_COUNT = 10
+const LINE_INTERVAL_MS = 30_000
 const FAILURES_LISTED_MAX = 20
 /** Returns to the start of the line and erases it. */
 const ERASE = '\r\u001b[K'
@@ -34,6 +35,7 @@ export class ItemProgress {
   #isMidLine = false
   #shown = ''
   #printedStep = 0
+  #printedAtMs = Date.now()
 
   constructor(output: Output, count: number, items: readonly string[] | undefined) {
     this.#plain = output
@@ -51,7 +53,7 @@ export class ItemProgress {
         output.progress(text, level)
       },
     }
-    if (process.stderr.isTTY) this.#timer = setInterval(() => this.#draw(this.#bar()), REDRAW_MS)
+    if (process.stderr.isTTY && !output.isQuiet?.()) this.#timer = setInterval(() => this.#draw(this.#bar()), REDRAW_MS)
   }
 
   get failed(): readonly FailedElement[] {
@@ -71,22 +73,26 @@ export class ItemProgress {
       else this.#failed.push({ index, item: this.#items?.[index - 1], exitCode: event.exitCode, reason: event.reason })
     }
     const step = Math.floor(this.#share * LINES_COUNT)
-    if (!this.#timer && step > this.#printedStep && step < LINES_COUNT) this.#plain.progress(this.#bar())
+    const isDue = step > this.#printedStep && Date.now() - this.#printedAtMs >= LINE_INTERVAL_MS
+    if (this.#timer || !isDue || step === LINES_COUNT) return
+    this.#plain.progress(this.#bar())
     this.#printedStep = step
+    this.#printedAtMs = Date.now()
   }
 
-  /** Leaves the final state on the screen. */
+  /** Removes the bar, or leaves its final state on the screen if not all elements have succeeded. */
   close(): void {
     clearInterval(this.#timer)
     this.#running.clear()
-    this.output.progress(this.#bar())
+    this.#draw('')
+    if (this.#doneCount < this.#count) this.output.progress(this.#bar())
   }
 
   /** Lists the failures, and says how to look at them and repeat them. */
   report(id: string): void {
     const [output, failed, job] = [this.#plain, this.failed, shortId(id)]
     for (const { index, item = `element ${index}`, reason } of failed.slice(0, FAILURES_LISTED_MAX))
-      output.progress(`failed: ${item}: ${reason} (roost logs ${job}_${index})`)
+      output.progress(`failed: ${item}: ${reason.replace(/^unit 0: /, '')} (roost logs ${job}_${index})`)
     if (failed.length > FAILURES_LISTED_MAX)
       output.progress(`and ${failed.length - FAILURES_LISTED_MAX} more; see \`roost show ${job}\``)
     if (this.#doneCount < this.#count)

@@ -25,6 +25,12 @@ const GRIDS = [
   'use the grid that can start the job soonest, of `all` or a comma-separated list of contexts',
 ] as const
 
+const QUIET = ['-q, --quiet', "print only the job's output, and errors"] as const
+
+interface Quiet {
+  readonly quiet?: true
+}
+
 /** Declares the commands that start jobs. */
 export function registerLaunch(program: Command, context: CommandContext): void {
   registerSubmit(program, context)
@@ -115,7 +121,9 @@ export function registerRun(program: Command, context: CommandContext): void {
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .option(...TAG)
     .option(...KEEP_ORDER)
-    .action(async (words: string[], options: RunOptions, command: Command) => {
+    .addOption(program.createOption(...QUIET).conflicts(['open', 'port']))
+    .action(async (words: string[], { quiet, ...options }: RunOptions & Quiet, command: Command) => {
+      if (quiet) context.output.setQuiet?.(true)
       const { commands, each, eachLine, eachRow } = options
       if (commands === undefined && words.length === 0) command.error("missing required argument 'command'")
       if (commands !== undefined && (words[0] ?? each ?? eachLine ?? eachRow) !== undefined)
@@ -142,7 +150,11 @@ function registerRerun(program: Command, context: CommandContext): void {
     .option('--label', 'prefix each output line with its unit, even if output is redirected')
     .option(...TAG)
     .option(...KEEP_ORDER)
-    .action(async (job: string, options: RerunOptions) => (await import('./rerun.ts')).rerun(context, job, options))
+    .option(...QUIET)
+    .action(async (job: string, { quiet, ...options }: RerunOptions & Quiet) => {
+      if (quiet) context.output.setQuiet?.(true)
+      await (await import('./rerun.ts')).rerun(context, job, options)
+    })
   addJobOptions(rerun, 'Arrays')
 }
 

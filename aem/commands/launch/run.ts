@@ -65,7 +65,8 @@ export async function run(home: CommandContext, words: readonly string[], option
     context.output.progress('to use Jupyter in your browser, start it with `roost run --open`', 'warning')
   if (!options.detach) return runInForeground(context, plan, options)
   await submitDetached(context, plan)
-  if (plan.raw['stage']) context.output.progress('when the job has ended, fetch its results with `roost get @last`')
+  const advice = 'when the job has ended, fetch its results with `roost get @last`'
+  if (plan.raw['stage']) context.output.progress(advice, undefined, advice)
 }
 
 async function withDependencies(context: CommandContext, plan: Plan, names: readonly string[] = []): Promise<Plan> {

@@ -43,6 +43,29 @@ export async function awaitBackups(context: CommandContext, id: string): Promise
     context.output.progress(`job ${shortId(id)}: some results are not backed up on a second node yet`, 'warning')
 }
 
+interface EndedJob {
+  readonly id: string
+  readonly description: JobDescription
+  /** The end of its stderr, if that was followed. */
+  readonly errors?: string
+}
+
+/** Says why a job has not succeeded, and what to add if it lacked a program or a file (missing-hints.ts). */
+export async function reportEnd(
+  context: CommandContext,
+  { id, description, errors = '' }: EndedJob,
+  { state, exitCode, reason }: { readonly state: string; readonly exitCode: number; readonly reason: string },
+): Promise<void> {
+  const plain = description.nodes === 1 ? reason.replace(/(?<=^|: )unit 0: /, '') : reason
+  context.output.progress(`job ${id} ${state}: ${inLocalTime(plain)}`)
+  if (state !== 'failed') return
+  const { hintAtProgram, outsidePathHints } = await import('./missing-hints.ts')
+  await hintAtProgram(context, id, exitCode, errors)
+  if (errors === '' || !description.stage.here) return
+  for (const hint of outsidePathHints(errors, description.stage.directory ?? process.cwd()))
+    context.output.progress(hint, 'warning')
+}
+
 export interface FinishedJob {
   /** The job's exit status, or 1 if it succeeded but its results did not all come back. */
   readonly status: number
@@ -51,7 +74,12 @@ export interface FinishedJob {
 }
 
 /** `submit --wait`: waits for a job and fetches its results. Ctrl-C leaves the job running, as with sbatch. */
-export async function finishJob(context: CommandContext, id: string, { stage }: JobDescription): Promise<FinishedJob> {
+export async function finishJob(
+  context: CommandContext,
+  id: string,
+  description: JobDescription,
+): Promise<FinishedJob> {
+  const { stage } = description
   const fetches = stage.here !== undefined || (stage.out.length > 0 && stage.to === undefined)
   const warnings = new Set<string>()
   const warn = (text: string): void => {
@@ -70,7 +98,7 @@ export async function finishJob(context: CommandContext, id: string, { stage }: 
   })
   const { state, exitCode, reason } = ended
   warnOfLikelyCauses(context, id, state)
-  if (state !== 'done') context.output.progress(`job ${id} ${state}: ${inLocalTime(reason)}`)
+  if (state !== 'done') await reportEnd(context, { id, description }, ended)
   const back = fetches ? await bringBack(context, id, { checksOutput: true }) : undefined
   if (!back?.isComplete) await awaitBackups(context, id)
   return {

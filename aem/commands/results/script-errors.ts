@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { OUTPUT_STREAMS, parseUnitId } from '../../protocol/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
-import { shortId, unitOutput } from '../../client/index.ts'
+import { nodesText, shortId, unitOutput } from '../../client/index.ts'
 
 /** How much of each stream is searched. A script that could not start its program prints little. */
 const SEARCHED_BYTES_MAX = 64 * 1024
@@ -25,7 +25,10 @@ export async function warnOfScriptErrors(context: CommandContext, { units: [firs
     for (const [error] of [...text.matchAll(LOST_EDIT), ...text.matchAll(MISSING)]) errors.add(error)
   }
   for (const error of [...errors].slice(0, ERRORS_SHOWN_MAX))
-    context.output.progress(`job ${shortId(id)} reported: ${error}`, 'warning')
+    context.output.progress(
+      `job ${shortId(id)} reported: ${error} (on ${await nodesText(context, [first.node])})`,
+      'warning',
+    )
 }
 
 async function startOf(chunks: AsyncIterable<Uint8Array>): Promise<string> {

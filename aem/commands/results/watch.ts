@@ -35,7 +35,7 @@ export interface WatchOptions extends SweepOutput {
   readonly signal: AbortSignal
   /** Stops the output, but not the wait. */
   readonly muted?: AbortSignal
-  readonly onEvent?: (event: JobEvent) => void
+  readonly onEvent?: (event: JobEvent) => void | Promise<void>
 }
 
 type Ended = Extract<JobEvent, { type: 'ended' }> & {
@@ -54,7 +54,7 @@ export async function watchJob(context: CommandContext, id: string, options: Wat
   let lastReason = ''
   for await (const event of jobEvents(context, id, { from: 1, follow: true, signal: options.signal })) {
     setup.handleEvent(event)
-    options.onEvent?.(event)
+    await options.onEvent?.(event)
     if (event.type === 'queued' && event.reason !== lastReason)
       context.output.progress(`queued: ${inLocalTime(event.reason)}`)
     if (event.type === 'queued') lastReason = event.reason

@@ -4,14 +4,14 @@ import { printable } from '../../../lib/terminal/index.ts'
 import type { CommandContext, Output } from '../../../overlay/contract/index.ts'
 
 /** The notes that only report what Slurm would do too. */
-const ROUTINE_NOTE = /^(exporting |running in place|job \w+$)/
+const ROUTINE_NOTE = /^(exporting |running in place|job \w+( on .*)?$)/
 /** The size at which the log of notes is rotated. One older log is kept. */
 const LOG_BYTES_MAX = 1024 ** 2
 
 /** Returns a context whose notes start with the program's name, and that leaves out routine ones. */
 export function withNotesOf(program: string, context: CommandContext, isQuiet = false): CommandContext {
-  return withProgress(context, (text, level) => {
-    if (!isQuiet && !ROUTINE_NOTE.test(text)) context.output.progress(`${program}: ${text}`, level)
+  return withProgress(context, (text, level, topic) => {
+    if (!isQuiet && !ROUTINE_NOTE.test(text)) context.output.progress(`${program}: ${text}`, level, topic)
   })
 }
 

@@ -32,10 +32,17 @@ export async function applyNetworkFlag(session: Pick<Session, 'host' | 'fetch'>,
   await send(session, 'POST', (await findIsolationRoute(session)).route, { type: 'set', enabled: true, network })
 }
 
-/** Tells the owner of a machine that has just joined what other members' jobs can reach. */
+const REACH: Readonly<Record<IsolationReport['network'], string>> = {
+  none: ', and have no network',
+  internet: ', local services and LAN',
+  private: ' and local services, but can reach your LAN and VPN',
+  host: ", but can reach this machine's services and your LAN",
+}
+
+/** Tells the owner of a machine that has just joined what other members' jobs can reach. The first line sums it up. */
 export function describeIsolation({ detail, network }: IsolationReport): string[] {
   return [
-    "other members' jobs are isolated from your files and local services; see `roost node isolation`",
+    `other members' jobs are isolated from your files${REACH[network]}; see \`roost node isolation\``,
     detail.replace(/^[^;]*; /, ''),
     ...(network === 'internet' ? ['open a server on your LAN to them with `roost node share ADDRESS:PORT`'] : []),
     ...(network === 'private' ? ['keep them off your LAN and VPN with `roost node isolation --network internet`'] : []),

@@ -51,7 +51,6 @@ async function enter(session: Session, text: string, flags: Flags, isJoin: boole
 
 async function redeem(session: Session, ticket: string, flags: Flags): Promise<void> {
   await ensureRunning(session, await ownSettings(session, flags), { ...flags, join: ticket.trim() })
-  session.output.progress('list the other machines with `roost nodes`; stop the daemon with `roost down`')
 }
 
 async function readTicket({ host }: Session, argument: string | undefined, file: Flags[string]): Promise<string> {

@@ -74,9 +74,17 @@ export function describeOffer({ offer, resources, storeBytes, pause }: LendingRe
     memory && `${sizeText(memory.lent)} of memory`,
     gpus?.total && `${gpus.lent} of ${gpus.total} GPUs`,
     disk?.enforcedBy ? `${sizeText(disk.lent)} of disk` : `any free disk (${sizeText(storeBytes)} for files)`,
-    offer.when === undefined ? 'at all times' : `when ${offer.when}`,
+    whenText(offer.when),
   ]
   return `${parts.filter(Boolean).join(', ')}${pause ? `; now ${inLocalTime(pause.reason)}` : ''}`
+}
+
+/** Shows a range of whole hours as `--when` takes it. */
+function whenText(condition: string | undefined): string {
+  if (condition === undefined) return 'at all times'
+  const [, from, operator, until] = /^Hour >= (\d\d?) (&&|\|\|) Hour < (\d\d?)$/.exec(condition) ?? []
+  const isRange = from && until && (operator === '&&') === Number(from) < Number(until)
+  return isRange ? `from ${from.padStart(2, '0')}:00 to ${until.padStart(2, '0')}:00` : `when ${condition}`
 }
 
 export function printWarnings({ output }: Session, { warnings }: LendingReport): void {

@@ -12,7 +12,7 @@ export async function startService({ output }: Session, service: Service): Promi
   const manager = managerOf(service)
   // The manager deals with its own daemon even if that hangs.
   const running = await runningDaemon(dataDir).catch(() => undefined)
-  output.progress(`starting the service ${name}`)
+  output.detail?.(`starting the service ${name}`)
   if (running) {
     const signal = new AbortController().signal
     await stopDaemon(socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: '' }), '/shutdown')

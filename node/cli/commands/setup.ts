@@ -41,7 +41,7 @@ export async function setup(session: Session, _args: readonly string[], flags: F
   if (isChanged && changes.some(({ part, action }) => part === 'apparmor' && action === 'write'))
     output.progress('restart the daemon: `roost service restart`, or `roost down` and `roost up --detach`', 'warning')
   if (!flags['remove'] && staysAwake === undefined && !services.isStayingAwake(target))
-    output.progress('to keep this machine from suspending while jobs run, add --stay-awake')
+    output.detail?.('to keep this machine from suspending while jobs run, add --stay-awake')
 }
 
 /** `roost service apparmor`. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { IsolationReport } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import type { AvailabilityReport } from '../../api/index.ts'
+import type { AvailabilityReport, Status } from '../../api/index.ts'
 import { describeFailedPlugins, socketFetch, type StartedDaemon } from '../../client/index.ts'
 import { LOG_NAME, SOCKET_NAME } from '../../data/index.ts'
 import { printAddresses } from '../addresses.ts'
@@ -9,18 +9,25 @@ import { get } from '../request.ts'
 import type { Session } from '../session.ts'
 import type { LendingReport } from '../../lending/index.ts'
 import { describeAvailability } from './availability-text.ts'
-import { bootText, describeBoot, findSetupProblems, SETUP_HINT } from './boot.ts'
+import { bootText, describeBoot, findSetupProblems, SETUP_HINT, type BootReport } from './boot.ts'
 import { describeIsolation, findIsolationRoute } from './isolation.ts'
 import { describeOffer } from './offer.ts'
 
+interface Start {
+  readonly hasJoined: boolean
+  readonly hadGrid: boolean
+  readonly wasRunning: boolean
+}
+
 /**
- * Prints the identity and warnings of a daemon that was started in the background. Throws `PLUGIN_FAILED` if a plugin
+ * Says what a daemon that was started in the background lends, what to do next and what is wrong.
+ * Throws `PLUGIN_FAILED` if a plugin
  * did not start. The daemon keeps running then, because other nodes may depend on its remaining plugins.
  */
 export async function reportStart(
-  { host, output, signal }: Session,
+  { host, globals, output, signal }: Session,
   { pid, status, wasRunning = false }: StartedDaemon,
-  { hasJoined }: { readonly hasJoined: boolean },
+  { hasJoined, hadGrid }: Omit<Start, 'wasRunning'>,
 ): Promise<void> {
   const { dataDir } = status
   const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: `see ${join(dataDir, LOG_NAME)}` })
@@ -57,25 +64,35 @@ export async function reportStart(
     lending,
     warnings,
   })
-  output.line(`node     ${status.name} (${status.id})`)
-  output.line(`grid     ${status.grid.name} (${status.grid.fingerprint.slice(0, 16)})`)
-  if (status.isClient) output.line('mode     client: runs and stores nothing, and only dials out')
-  else printAddresses(output, status.addresses, 9)
-  output.line(`log      ${status.dataDir}/${LOG_NAME}`)
-  output.line(`boot     ${bootText(boot)}`)
-  if (availability) output.line(`online   ${describeAvailability(availability)}`)
-  if (lending && status.grid.isRevoked) output.line('lends    nothing')
-  else if (lending) {
-    output.line(`lends    ${describeOffer(lending)}`)
-    output.line('         change it with `roost node offer`; take the machine back with `roost node pause`')
+  output.line(headline(status, boot, { hasJoined, hadGrid, wasRunning }))
+  if (boot.startsAt !== 'boot') output.line(bootText(boot))
+  if (status.isClient) output.line('it is a client, which lends nothing')
+  else if (status.grid.isRevoked) output.line('it lends nothing')
+  else if (lending) output.line(`it lends ${describeOffer(lending)}; change that with \`roost node offer\``)
+  const [summary, ...network] = hasJoined && isolation && !isWarned ? describeIsolation(isolation) : []
+  if (summary !== undefined) output.progress(summary)
+  if (globals.verbose) {
+    for (const line of network) output.progress(line)
+    output.line(`node     ${status.name} (${status.id})`)
+    output.line(`grid     ${status.grid.name} (${status.grid.fingerprint.slice(0, 16)})`)
+    if (!status.isClient) printAddresses(output, status.addresses, 9)
+    output.line(`log      ${status.dataDir}/${LOG_NAME}`)
+    output.line(`boot     ${bootText(boot)}`)
+    if (availability) output.line(`online   ${describeAvailability(availability)}`)
   }
-  if (hasJoined && isolation && !isWarned) for (const line of describeIsolation(isolation)) output.progress(line)
   for (const warning of warnings) output.progress(`warning: ${warning}`)
   const failures = describeFailedPlugins(status)
   if (failures.length > 0)
     throw new RoostError('PLUGIN_FAILED', failures.join('; '), {
       hint: 'the rest of the daemon is running; fix the cause, then run `roost down` and `roost up --detach`',
     })
+}
+
+function headline({ name, grid }: Status, { startsAt }: BootReport, { hasJoined, hadGrid, wasRunning }: Start): string {
+  const boot = startsAt === 'boot' ? ', and starts at boot' : ''
+  if (hasJoined) return `${name} has joined the grid ${grid.name}${boot}; next, see the others with \`roost nodes\``
+  if (!hadGrid) return `${name} has created the grid ${grid.name}${boot}; next, add a machine with \`roost invite\``
+  return `${name} is ${wasRunning ? 'already ' : ''}running in the grid ${grid.name}${boot}; see \`roost status\``
 }
 
 /** Waits until a new client has found a gateway. Returns a warning if it finds none. */

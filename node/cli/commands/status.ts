@@ -1,13 +1,16 @@
 import { listRecovered } from '../../../lib/common/disk/index.ts'
 import { durationText, printableLine, timeText } from '../../../lib/terminal/index.ts'
-import type { MergesReport, NodeReport, SessionsReport, Status } from '../../api/index.ts'
+import type { AvailabilityReport, MergesReport, NodeReport, SessionsReport, Status } from '../../api/index.ts'
 import { versionMismatch } from '../../client/index.ts'
-import { chosenDaemonIn } from '../../data/index.ts'
+import { chosenDaemonIn, LOG_NAME } from '../../data/index.ts'
+import type { LendingReport } from '../../lending/index.ts'
 import { printAddresses } from '../addresses.ts'
 import { get } from '../request.ts'
 import { commandPrefix, type Session } from '../session.ts'
+import { describeAvailability } from './availability-text.ts'
 import { printMaintenance } from './maintenance.ts'
 import { stateText } from './nodes.ts'
+import { describeOffer } from './offer.ts'
 
 /** `roost nodes` lists them all. */
 const AWAY_SHOWN_MAX = 5
@@ -31,10 +34,12 @@ export async function status(session: Session): Promise<void> {
   })
   if (output.json) return
   const { grid, nodes, away = [] } = report
-  const [account, own, listed] = await Promise.all([
+  const [account, own, listed, lending, availability] = await Promise.all([
     tryGet<SessionsReport>(session, '/vo/sessions'),
     report.isClient ? undefined : tryGet<NodeReport>(session, `/nodes/${report.id}`),
     nodes.dead + nodes.left > 0 ? tryGet<{ nodes: NodeReport[] }>(session, '/nodes') : undefined,
+    report.isClient ? undefined : tryGet<LendingReport>(session, '/node/offer'),
+    report.isClient ? undefined : tryGet<AvailabilityReport>(session, '/node/availability'),
   ])
   const role = grid.isAuthority ? '; this node holds its authority' : ''
   output.line(`node     ${report.name} (${report.id})`)
@@ -62,10 +67,13 @@ export async function status(session: Session): Promise<void> {
   else if (!report.isClient) printMaintenance(session, report.maintenance, report.pause)
   const running = own?.attributes['RunningJobs']
   if (running !== undefined) output.line(`jobs     ${running} running here${running ? '; see `roost node jobs`' : ''}`)
+  if (lending && !grid.isRevoked) output.line(`lends    ${describeOffer(lending)}`)
+  if (availability) output.line(`online   ${describeAvailability(availability)}`)
   output.line(
     `daemon   ${report.version}${report.commit ? ` (commit ${report.commit})` : ''}, process ${report.pid}, up for ${durationText(Date.now() - report.startedAtMs)}`,
   )
   output.line(`data     ${report.dataDir}`)
+  output.line(`log      ${report.dataDir}/${LOG_NAME}`)
   for (const plugin of report.plugins)
     output.line(`plugin   ${plugin.name} ${plugin.state}${plugin.error ? `: ${plugin.error}` : ''}`)
 }

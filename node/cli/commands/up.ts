@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { asRoostError, EXIT, parseTicket, RoostError, type AvailabilitySetting } from '../../../overlay/index.ts'
-import { unitDurationFlagMs } from '../../../lib/terminal/index.ts'
+import { ProgressLine, unitDurationFlagMs } from '../../../lib/terminal/index.ts'
 import {
   describeProcess,
   makeDataDir,
@@ -158,17 +158,21 @@ async function run(
 /** Starts the daemon in the background unless it is already running as requested, and reports its state. */
 export async function ensureRunning(session: Session, settings: Settings, flags: Flags): Promise<void> {
   const wasJoined = isAlreadyJoined(settings.dataDir, flags)
+  const hadGrid = hasGrid(settings.dataDir)
   const daemon = await findOrStart(session, settings, flags)
   if (daemon.wasRunning) await reuseDaemon(session, daemon.status, flags, settingTexts(flags))
   if (wasJoined) {
     requireNotRemoved(daemon.status)
     session.output.progress(`this machine is already in the grid ${daemon.status.grid.name}`)
   }
-  if (daemon.wasRunning) session.output.progress('the daemon is already running')
   const failure = flags['boot'] ? await enableBoot(session, settings.dataDir) : undefined
   // The service starts a new process.
   const status = (flags['boot'] && (await runningDaemon(settings.dataDir))) || daemon.status
-  await reportStart(session, { ...daemon, pid: status.pid, status }, { hasJoined: 'join' in flags && !wasJoined })
+  await reportStart(
+    session,
+    { ...daemon, pid: status.pid, status },
+    { hasJoined: 'join' in flags && !wasJoined, hadGrid },
+  )
   if (failure) throw failure
 }
 
@@ -228,8 +232,10 @@ export async function findOrStart(session: Session, settings: Settings, flags: F
 async function startDetached(session: Session, settings: Settings, flags: Flags): Promise<StartedDaemon> {
   const { host, globals, signal } = session
   reportRemembered(session, flagsToRepeat(session, settings.dataDir, flags))
-  session.output.progress('starting the daemon')
-  return startDaemon({
+  // A terminal shows this only while it lasts.
+  using line = process.stderr.isTTY ? new ProgressLine(session.output) : undefined
+  using _timer = setInterval(() => line?.update(() => 'starting the daemon'), 100)
+  return await startDaemon({
     entry: host.entry,
     args: [
       ...(typeof flags['join'] === 'string' ? ['--join', FROM_ENVIRONMENT] : []),

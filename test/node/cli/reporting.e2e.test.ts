@@ -129,9 +129,9 @@ test('names the action of a refused request', async () => {
   await expect.poll(() => text(m2, 'vo audit --action fleet.targets')).toMatch(/guest +fleet\.targets /)
 })
 
-test('warns of a small grid only once', async () => {
-  expect(await text(m1, 'run -d -- true')).toContain('the job log is stored')
-  expect(await text(m1, 'run -d -- true')).not.toContain('the job log is stored')
+test('mentions a small grid only with --verbose', async () => {
+  expect(await text(m1, 'run -d --verbose -- true')).toContain('the job log is stored')
+  expect(await text(m1, 'run -d -- true')).not.toContain('the job log is stored on 2')
 })
 
 test("an invalid configuration does not block commands, unless it leaves the daemon's directory in doubt", async () => {

@@ -19,7 +19,7 @@ beforeAll(async () => {
     join(first.dataDir, 'plugins/aem/isolation.json'),
     '{"netwrok":"none","paths":{},"ports":{},"accounts":{}}',
   )
-  started = await first.run('up', '--detach')
+  started = await first.run('up', '--detach', '--verbose')
   second.configure('plugins: { aem: { users: false } }')
   const signs = (second.env['ROOST_SIGNS_DIR'] = join(second.home, 'signs'))
   for (const path of ['sys/class/power_supply/BAT0', 'run/NetworkManager'])
@@ -50,7 +50,7 @@ test('up --detach fails if a plugin does not start, and leaves the other plugins
 test("an invalid value in a plugin's settings keeps the daemon from starting", () => {
   expect(refused.stderr).toMatch(/config\.yaml:3:5: plugins\.monitor\.alertWebhooks must be .*CONFIG_MALFORMED/)
   expect(refused.status).toBe(2)
-  expect(started.stderr).not.toContain('already running')
+  expect(started.stdout).not.toContain('already running')
 })
 
 test('the owner keeps control of a running daemon while its configuration is wrong', async () => {
@@ -64,10 +64,10 @@ test('the owner keeps control of a running daemon while its configuration is wro
   second.configure('plugins: { aem: { users: false } }')
 })
 
-test('up and join say whether the machine stays up, why, and how to change that', async () => {
+test('up --verbose and status say whether the machine stays up, why, and how to change that', async () => {
   const guessed = 'sometimes (guessed: it has a battery); change it with `roost node availability always`\n'
   expect(started.stdout).toContain('online   unknown (nothing shows it yet); set it with')
-  expect(joined.stdout).toContain(`online   ${guessed}`)
+  expect((await second.run('status')).stdout).toContain(`online   ${guessed}`)
   expect((await second.run('node', 'availability')).stdout).toBe(guessed)
   expect((await second.json('up', '--detach')).availability).toMatchObject({
     kind: 'sometimes',
@@ -78,12 +78,12 @@ test('up and join say whether the machine stays up, why, and how to change that'
 })
 
 test("join on a laptop says how to install NetworkManager's hook", () => {
-  expect(joined.stderr).toContain('can hand over its votes; run `roost service setup`')
+  expect(joined.stderr).toContain('can hand over its duties; run `roost service setup`')
 })
 
 test('up and join say that the daemon does not start at boot', async () => {
   for (const { stdout } of [started, joined])
-    expect(stdout).toContain('boot     no service starts the daemon after a reboot; ')
+    expect(stdout).toContain('\nno service starts the daemon after a reboot; ')
   expect((await second.json('up', '--detach')).boot).toMatchObject({ startsAt: 'never' })
 })
 

@@ -104,7 +104,7 @@ test("a revocation drains and then ends the member's jobs, and reaches a node th
   await expect.poll(async () => (await check(n3, 'membership'))?.detail).toContain('revoked')
   expect(await n3.text('status')).toContain('member   no longer')
   expect(await n3.run('up', '--detach')).toMatchObject({
-    stdout: expect.stringContaining('lends    nothing'),
+    stdout: expect.stringContaining('it lends nothing'),
     stderr: expect.stringContaining('no longer in the grid lab'),
   })
   await expect(submit({ run: 'true' })).rejects.toThrow('CREDENTIAL_REVOKED')

@@ -37,7 +37,7 @@ describe.skipIf(NO_OWNERS)("bob lends his machine to alice's jobs", () => {
   afterAll(() => grid.end())
 
   test('join prints the offer, and nothing runs outside its hours', async () => {
-    expect(joined).toMatch(/lends +1 of \d+ cores, 200 MiB of memory, .*20.0 MiB of disk, when Hour > 23/)
+    expect(joined).toMatch(/it lends 1 of \d+ cores, 200 MiB of memory, .*20.0 MiB of disk, when Hour > 23/)
     const file = alice.write('job.yaml', 'run: cat state; echo saved >state; exec sleep 9876\ncheckpoint: true\n')
     job = (await alice.json('submit', file)).id
     expect(await text(alice, 'nodes')).toMatch(/bob-pc .* 1 core, 200 MiB +paused outside its hours/)

@@ -89,7 +89,7 @@ describe('starting again', () => {
     const config = join(second.home, 'other.yaml')
     writeFileSync(config, 'name: from-file')
     expect(await second.run('up', '--detach', '--config', config, '--log-level', 'debug')).toMatchObject({
-      stdout: expect.stringMatching(/^node +n2 /),
+      stdout: expect.stringMatching(/^n2 is running in the grid /),
       stderr: expect.stringContaining('keeping --name n2 from'),
     })
     expect(await second.run('up', '--detach', '--forget', 'name')).toMatchObject(failure('different --name'))

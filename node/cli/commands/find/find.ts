@@ -29,6 +29,7 @@ const TIMEOUT_MS_MAX = 600_000
 const LIST_ALL_MS = 60_000
 const BAR_CHARS = 30
 const NAMES_COUNT_MAX = 5
+const NEAR_MISSES_MAX = 3
 
 /**
  * `roost find [EXPR]`: prints live nodes as they respond, or best first with `--rank`. Finding none is not an error.
@@ -83,6 +84,8 @@ export async function find(session: Session, words: readonly string[], flags: Fl
     (!end.explanation.complete || end.explanation.confirmedCount > count)
   )
     output.progress('there may be more; raise the limit with -n')
+  const missedCount = end.rejected.static + end.rejected.dynamic
+  if (foundCount > 0 && foundCount < count && missedCount > 0 && !output.json) await showNearMisses(session, where)
   if (flags['explain'] === true) for (const line of explainSearch(end.explanation)) output.line(line)
   output.record({ ...end, ...(isEmpty(end) && (await diagnose(session, where))) })
   if (!isEmpty(end)) await warnOfUnknownNames(session, where)
@@ -149,6 +152,19 @@ async function diagnose(session: Session, where: string): Promise<{ diagnosis?: 
     if (session.signal.aborted) throw thrown
     session.output.progress(`cannot explain why nothing matches: ${asRoostError(thrown).message}`)
     return {}
+  }
+}
+
+/** Names the machines that fail only one condition, unless that asks for a name. */
+async function showNearMisses(session: Session, where: string): Promise<void> {
+  try {
+    const { nearest } = await send<Diagnosis>(session, 'POST', '/find/diagnosis', { where })
+    const near = nearest.filter(({ failed }) => failed.length === 1 && !/^(Name|Id) = /i.test(failed[0]!.found))
+    for (const { name, failed } of near.slice(0, NEAR_MISSES_MAX))
+      session.output.progress(`${name} misses only \`${failed[0]!.condition}\`: it has ${failed[0]!.found}`)
+  } catch (thrown) {
+    if (session.signal.aborted) throw thrown
+    session.output.progress(`cannot explain why the others do not match: ${asRoostError(thrown).message}`)
   }
 }
 

@@ -40,10 +40,9 @@ async function open(session: Session, flags: Flags): Promise<void> {
     output.line(`opened ${origin} in your browser`)
     return output.progress('if it does not appear, get a link with `roost ui --print`')
   }
-  if (!flags['print']) output.progress('cannot open a browser here; open this link yourself:')
   output.line(url)
   output.progress(
-    `the link logs in as you; it works once, within ${Math.round((expiresAtMs - Date.now()) / 60_000)} minutes`,
+    `${flags['print'] ? '' : 'cannot open a browser here, so open that link yourself; '}the link logs in as you; it works once, within ${Math.round((expiresAtMs - Date.now()) / 60_000)} minutes`,
   )
   if (protocol === 'http:' && (host.env['SSH_CONNECTION'] || !flags['print'])) {
     const login = [host.env['USER'], hostname()].filter(Boolean).join('@')
