@@ -42,7 +42,7 @@ export class ProgressLine {
       this.#nextMs = nowMs + REDRAW_MS
       this.#isDrawn = true
       const columns = process.stderr.columns || COLUMNS
-      process.stderr.write(`\r${printableLine(text()).slice(0, columns - 1)}\u001B[K`)
+      process.stderr.write(`\r${fitted(printableLine(text()), columns - 1)}\u001B[K`)
       return
     }
     this.#silentMs = Math.min(2 * this.#silentMs, SILENT_MS_MAX)
@@ -59,6 +59,15 @@ export class ProgressLine {
   [Symbol.dispose](): void {
     this.end()
   }
+}
+
+/** Shortens a line that is too wide. Its bar shrinks first, so that the time left stays visible. */
+export function fitted(line: string, columns: number): string {
+  const shrunk = line.replace(/(?<=\[)[#-]+(?=\])/, (bar) => {
+    const chars = Math.max(0, bar.length - Math.max(0, line.length - columns))
+    return '#'.repeat(((bar.lastIndexOf('#') + 1) * chars) / bar.length).padEnd(chars, '-')
+  })
+  return shrunk.slice(0, columns)
 }
 
 /** Formats a progress bar: `[######------]  48%  1.2 GiB of 2.5 GiB, 95 MiB/s, 14 s left`. */
