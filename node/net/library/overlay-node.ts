@@ -156,8 +156,10 @@ export class OverlayNode extends Participant {
 
   protected isIsolated(): boolean {
     if (this.discovery.selectionState.homeCount > 1 || this.discovery.hasSeveralCells?.()) return false
-    if (!this.hasJoined) return this.mustJoin || this.parts.pastPeers.contacts.length > 0
-    return this.mustJoin || this.discovery.list().some(({ state }) => state === 'dead')
+    const { bootstrap, pastPeers } = this.parts
+    if (bootstrap.some(({ peer }) => peer !== this.network.host.self)) return true
+    if (!this.hasJoined) return pastPeers.contacts.length > 0
+    return this.discovery.list().some(({ state }) => state === 'dead')
   }
 
   protected tick(): void {

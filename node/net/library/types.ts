@@ -30,8 +30,8 @@ export interface ResourceDiscoveryInit {
   /** Addresses that end in `/p2p/ID`. Each is dialed at the start, and again whenever its peer is missing. */
   readonly bootstrap?: readonly (string | Multiaddr)[]
   /**
-   * Decides whether to talk to a peer, each time a stream opens or the peer is announced. If it throws or takes over 10 s, the peer is refused.
-   * Default: admit all.
+   * Decides whether to talk to a peer, each time a stream opens or the peer is announced. If it throws or takes over 10 s,
+   * the peer is refused. Default: admit all.
    */
   readonly admit?: (peer: PeerId) => boolean | Promise<boolean>
   /**
@@ -103,7 +103,8 @@ export interface FindOptions extends AbortOptions {
   readonly timeoutMs?: number
   /**
    * Receives the search's statistics, which say why it ended and whether any node failed to answer. `complete` is false
-   * if this node is alone or seems to be cut off, or the query seems to be misspelt. The loop waits up to 10 s for a promise, and throws its error.
+   * if this node is alone or seems to be cut off, or the query seems to be misspelt. The loop waits up to 10 s for a
+   * promise, and throws its error.
    */
   readonly onEnd?: (summary: SearchSummary) => void
 }

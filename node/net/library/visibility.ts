@@ -20,6 +20,8 @@ interface VisibilityReply {
 /** A problem is reported after this many checks in a row, because libp2p refuses some dials when it is busy. */
 const FAILURES_COUNT = 3
 const RETRY_MS = 3_000
+/** The further wait after a check without an answer. The peer may be a client, whose connection should become idle. */
+const UNANSWERED_MS = 20_000
 const AGAIN_MS = 600_000
 
 const readRequest = shape.record({ addresses: readAddresses })
@@ -77,7 +79,10 @@ export class Visibility {
     this.#isChecking = true
     this.#checkedAtMs = this.#env.nowMs
     void (needsPeer ? this.#check(peer, addresses) : Promise.resolve(this.#conclude(this.#listenerProblem())))
-      .catch((error: unknown) => network.log.debug({ peer, error }, 'cannot check whether this node is visible'))
+      .catch((error: unknown) => {
+        this.#checkedAtMs += UNANSWERED_MS
+        network.log.debug({ peer, error }, 'cannot check whether this node is visible')
+      })
       .finally(() => (this.#isChecking = false))
   }
 
