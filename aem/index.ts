@@ -65,6 +65,8 @@ export const plugin: Plugin = {
       job: 'hold, suspend, change or checkpoint jobs',
       run: 'run a command on the grid',
       rerun: 'run a job again, or only its failed elements',
+      diff: 'show how two runs differ, or a run and your folder',
+      origin: 'name the run that wrote a file, and say whether its inputs have changed since',
       ps: 'list jobs',
       show: "show a job's units, attempts and events",
       why: 'explain why a job is not running',

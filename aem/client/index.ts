@@ -1,6 +1,7 @@
 export { reportEmpty, requireCoverage, warnUnreached } from './coverage.ts'
 export { placedOf, unitName } from './elements.ts'
 export { after, shortId, usageText } from './format.ts'
+export { fetchItemDirectories, itemDirectoriesOf } from './item-directories.ts'
 export type { ItemList } from './item-files.ts'
 export {
   earlyItemsOf,
@@ -24,11 +25,20 @@ export {
   linesOf,
   requestJson,
   showJob,
+  signedJob,
   unitOutput,
   type UnitName,
 } from './job-api.ts'
 export { leftOutNotes, type LeftOut } from './left-out.ts'
-export { checkInputs, INPUT_BYTES_MAX, withFolder, type EarlyItems, type InputSource } from './job-inputs.ts'
+export {
+  checkInputs,
+  INPUT_BYTES_MAX,
+  loadFolder,
+  withFolder,
+  type EarlyItems,
+  type InputSource,
+} from './job-inputs.ts'
+export { forEachUntilFailure, REQUESTS_AT_ONCE } from './many-requests.ts'
 export { reportInterruptions } from './interruptions.ts'
 export { fetchNode, fetchNodes, loadNames, loadNodeNamer, nodesText, type Names, fetchPause } from './nodes.ts'
 export { readingHeaders } from './read-authorization.ts'

@@ -2,7 +2,7 @@ import { asRoostError, RoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { hasHiddenFailure, splitElement, warningsIn, type JobEvent, type OutputStream } from '../protocol/index.ts'
 import type { Job } from '../service/index.ts'
-import { readingHeaders } from './read-authorization.ts'
+import { readingHeaders, type ReadingContext } from './read-authorization.ts'
 import { isTransient, RESUME_WITHIN_MS, resuming, type ResumePolicy } from './resuming.ts'
 
 /** The most jobs that the daemon lists. */
@@ -44,7 +44,8 @@ export async function showJob(context: CommandContext, text: string): Promise<Jo
   return signedJob(context, id)
 }
 
-async function signedJob(context: CommandContext, id: string): Promise<Job> {
+/** Like `showJob`, for a full id. */
+export async function signedJob(context: ReadingContext, id: string): Promise<Job> {
   return requestJson<Job>(context, `/jobs/${id}`, { headers: await readingHeaders(context, id) })
 }
 

@@ -67,8 +67,9 @@ export interface JobWithInputs {
   readonly key?: string
   /** Stands in for the snapshot when jobs with one key are compared. `withFolder` sets it. */
   readonly contentDigest?: string | undefined
-  /** The Git commit of the job's folder. `withFolder` looks it up. */
+  /** The Git commit and branch of the job's folder. `withFolder` looks them up. */
   readonly commit?: string | undefined
+  readonly branch?: string | undefined
   /** Set for the rerun of a job that was signed before 0.5, whose command line is for sh. */
   readonly hasFormerDefaults?: boolean | undefined
   /** The command to check for local files and programs that are not sent. */
@@ -113,9 +114,9 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
   const inline = job.inputs.filter(isInline)
   if (stage.snapshot || isInPlace(stage)) return { ...job, inputs: inline }
   if (!stage.here && (inline.length === job.inputs.length || fitInSubmission(job.inputs))) return job
-  const { gitCommitOf, previewFolder, sendFolder } = await import('./folder/index.ts')
+  const { checkoutOf, previewFolder, sendFolder } = await import('./folder/index.ts')
   const directory = resolve(stage.directory ?? job.directory ?? '.')
-  const commit = stage.here ? gitCommitOf(directory) : undefined
+  const checkout = stage.here ? checkoutOf(directory) : undefined
   const sentResults = new Set<string>()
   let contentDigest: string | undefined
   let leftOut: LeftOut | undefined
@@ -136,12 +137,15 @@ async function sendFiles<Job extends JobWithInputs>(context: FolderContext, job:
     ...job,
     raw: mergeFields({ ...raw, stage: fields }, added ?? {}),
     inputs: inline,
-    commit: await commit,
+    commit: (await checkout)?.commit,
+    branch: (await checkout)?.branch,
     sentResults,
     contentDigest,
     leftOut,
   }
 }
+
+export const loadFolder = (): Promise<typeof import('./folder/index.ts')> => import('./folder/index.ts')
 
 /** Throws `FILE_UNREADABLE` unless every input exists or is a pattern with a match. */
 export async function checkInputs(inputs: readonly InputSource[]): Promise<void> {

@@ -5,6 +5,8 @@ import { READ_ACTION, submittedIdOf } from '../protocol/index.ts'
 /** How long a signed read request is reused. Nodes accept it for 5 minutes. */
 const SIGNED_MS = 180_000
 
+export type ReadingContext = Pick<CommandContext, 'fetch' | 'node' | 'sign'>
+
 interface Signed {
   readonly headers: Promise<Readonly<Record<string, string>>>
   /** By the wall clock, which keeps running while a laptop sleeps. */
@@ -18,7 +20,7 @@ const signatures = new WeakMap<CommandContext['sign'], Map<string, Signed>>()
  * Returns the headers that let a job's owner read its private data. The signature is cached, and shared by all elements
  * of an array. Returns no headers if the user is not a member of the grid.
  */
-export function readingHeaders(context: CommandContext, jobId: string): Promise<Readonly<Record<string, string>>> {
+export function readingHeaders(context: ReadingContext, jobId: string): Promise<Readonly<Record<string, string>>> {
   const id = submittedIdOf(jobId)
   const signed = signatures.get(context.sign) ?? new Map<string, Signed>()
   signatures.set(context.sign, signed)
@@ -31,7 +33,7 @@ export function readingHeaders(context: CommandContext, jobId: string): Promise<
   return headers
 }
 
-async function sign(context: CommandContext, id: string): Promise<Readonly<Record<string, string>>> {
+async function sign(context: ReadingContext, id: string): Promise<Readonly<Record<string, string>>> {
   try {
     const [{ encodeStatement }, statement] = await Promise.all([
       import('./statement.ts'),

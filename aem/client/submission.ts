@@ -159,7 +159,18 @@ interface SignedJob {
 
 /** Reads a job's input files, and seals and signs its submission, without sending it. */
 export async function signJob(context: SubmitContext, submittable: Submittable): Promise<SignedJob> {
-  const { raw: given, inputs, key, contentDigest, commit, volumes, secrets, registryLogin, onSigned } = submittable
+  const {
+    raw: given,
+    inputs,
+    key,
+    contentDigest,
+    commit,
+    branch,
+    volumes,
+    secrets,
+    registryLogin,
+    onSigned,
+  } = submittable
   const job = (await context.resumesJobs?.()) ? withResume(given) : given
   const raw = secrets ? mergeFields(job as JobFields, { secrets: Object.keys(secrets).toSorted() }) : job
   const description = readDescription(raw)
@@ -190,6 +201,7 @@ export async function signJob(context: SubmitContext, submittable: Submittable):
     ...(key !== undefined && { key }),
     ...(fingerprint !== undefined && { fingerprint }),
     ...(commit !== undefined && { commit }),
+    ...(branch !== undefined && { branch }),
     ...(loans.length > 0 && { loans, grantEnds }),
     ...(grant && { grant: grant as unknown as Plain }),
   }

@@ -8,6 +8,7 @@ import { registerResults, resultActions } from './results/index.ts'
 import { registerSlurm } from './slurm/index.ts'
 import { registerStatus, statusActions } from './status/index.ts'
 import { registerTes } from './tes/index.ts'
+import { registerTrace } from './trace/index.ts'
 
 export { submitFromDirectory } from '../client/index.ts'
 export { activeReference } from '../protocol/index.ts'
@@ -22,6 +23,7 @@ export const commands: CommandModule = {
     registerLaunch(program, context)
     registerStatus(program, context)
     registerResults(program, context)
+    registerTrace(program, context)
     registerInteractive(program, context)
     registerTes(program, context)
     registerControl(program, context)

@@ -1,8 +1,15 @@
-import { basename, isAbsolute, normalize, resolve, sep } from 'node:path'
+import { basename, isAbsolute, normalize, relative, resolve, sep } from 'node:path'
 import type { Command } from 'commander'
 import { RoostError, type Plain } from '../../overlay/index.ts'
 import { portableDuration } from '../../lib/terminal/index.ts'
-import { malformedJob, mergeFields, STAGE_COUNT_MAX, volumePathOf, type JobFields } from '../protocol/index.ts'
+import {
+  malformedJob,
+  mergeFields,
+  RUN_LABELS,
+  STAGE_COUNT_MAX,
+  volumePathOf,
+  type JobFields,
+} from '../protocol/index.ts'
 import { anyWholeNumber, collect, wholeNumber } from './arguments.ts'
 import type { InputSource } from '../client/index.ts'
 
@@ -19,6 +26,7 @@ export interface JobOptions {
   readonly eachRow?: string
   readonly ownInput?: true
   readonly listNow?: true
+  readonly results?: string
   readonly cores?: number
   readonly memory?: string
   readonly gpus?: string
@@ -254,6 +262,11 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       help: 'list the items at once, instead of waiting for the results of the jobs before this one',
     },
     {
+      flags: '--results <directory>',
+      help: "put each element's results in DIRECTORY/ITEM in this folder, instead of merging them",
+      fields: resultsFields,
+    },
+    {
       flags: '-a, --array <indexes>',
       help: 'run once per index, for example 1-100, 0-99:2 or 1-10000%50 (50 at a time)',
       field: 'array',
@@ -412,6 +425,15 @@ function longFlag({ flags }: JobOption): string {
 /** Returns the local files named by `--in`, whose paths are relative to the current directory. */
 export function localInputs(options: JobOptions): InputSource[] {
   return (options.in ?? []).filter((file) => !volumePathOf(file)).map(inputSource)
+}
+
+function resultsFields({ results = '' }: JobOptions): JobFields {
+  const directory = relative('.', results)
+  if (directory === '' || directory.split(sep)[0] === '..')
+    throw new RoostError('USAGE', `--results ${results}: expected a directory inside the current folder`, {
+      hint: 'name one such as `--results out`; to fetch to another place, use `roost get JOB --to DIRECTORY`',
+    })
+  return { labels: { [RUN_LABELS.results]: directory }, stage: { here: 'copy' } }
 }
 
 function eachFields({ each, eachLine, eachRow, ownInput }: JobOptions): JobFields {

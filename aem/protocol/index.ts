@@ -440,6 +440,7 @@ export {
   type Overlay,
 } from './jobspec/index.ts'
 export {
+  branchOf,
   commitOf,
   inputFiles,
   JOB_KEY_BYTES,

@@ -1,6 +1,10 @@
 export type {
   Attachable,
   AvoidedNodes,
+  Comparison,
+  FileChange,
+  FileOrigin,
+  SettingChange,
   Job,
   JobList,
   JobSummary,

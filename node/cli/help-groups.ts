@@ -5,7 +5,7 @@ import { childOf, documentedChildren, PACKAGE_COMMANDS } from './command-tree.ts
 const GROUPS: Readonly<Record<string, { readonly daily: readonly string[]; readonly rest: readonly string[] }>> = {
   'Jobs:': {
     daily: ['run', 'submit', 'ps', 'logs', 'show', 'why', 'get', 'cancel', 'job'],
-    rest: ['wait', 'rerun', 'exec', 'ssh', 'reserve', 'slurm'],
+    rest: ['wait', 'rerun', 'diff', 'origin', 'exec', 'ssh', 'reserve', 'slurm'],
   },
   'Files and machines:': { daily: ['fs', 'nodes', 'find', 'top', 'node', 'ui'], rest: ['fleet'] },
   'Setup:': {

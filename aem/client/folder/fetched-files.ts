@@ -2,13 +2,15 @@ import { mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Output } from '../../../overlay/contract/index.ts'
-import { RoostError } from '../../../overlay/index.ts'
+import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import { PROVENANCE_NAME } from '../../data/folders/index.ts'
 import { localFile, type Selection } from '../../data/folders/scan/index.ts'
-import { isAsFetched, provenanceOf } from '../../data/merge/index.ts'
+import { isAsFetched, provenanceOf, type Provenance } from '../../data/merge/index.ts'
 import { Destination, type Journal } from '../../data/results/index.ts'
-import { submittedIdOf, type JobDescription } from '../../protocol/index.ts'
+import { earlierJobFor, submittedIdOf, type JobDescription } from '../../protocol/index.ts'
 import { shortId } from '../format.ts'
+import { fetchItemDirectories } from '../item-directories.ts'
+import type { FolderContext } from './folder-job.ts'
 
 /** What the results in a folder mean for the next job that is sent from it. */
 
@@ -61,14 +63,30 @@ export async function withoutUnfinished(
   return { ...selection, entries: selection.entries.filter(isSent), results: selection.results.filter(isSent) }
 }
 
+async function itemsOf(context: FolderContext, references: readonly string[]): Promise<Pick<Provenance, 'items'>> {
+  const items: NonNullable<Provenance['items']>[number][] = []
+  for (const job of new Set(references.map((reference) => submittedIdOf(earlierJobFor(reference))))) {
+    const directories = await fetchItemDirectories(context, job).catch((thrown: unknown) => {
+      // The folder stands in for a job that the grid has forgotten.
+      if (asRoostError(thrown).code !== 'JOB_NOT_FOUND') throw thrown
+    })
+    if (directories) items.push({ job, directories })
+  }
+  return items.length > 0 ? { items } : {}
+}
+
 /** Writes the folder's provenance to a temporary file, if the job starts from earlier ones. */
 export async function writeProvenance(
+  context: FolderContext,
   journal: Journal,
   { stage, overlay }: JobDescription,
   { entries }: Selection,
 ): Promise<(Disposable & { readonly entry: Selection['entries'][number] }) | undefined> {
   if (!stage.results?.length || overlay) return undefined
-  const provenance = await provenanceOf(journal, stage.results, new Set(entries.map(({ path }) => path)))
+  const provenance: Provenance = {
+    ...(await provenanceOf(journal, stage.results, new Set(entries.map(({ path }) => path)))),
+    ...(await itemsOf(context, stage.results)),
+  }
   if (Object.values(provenance).every((list) => !list?.length)) return undefined
   const directory = mkdtempSync(join(tmpdir(), 'roost-provenance-'))
   const file = join(directory, PROVENANCE_NAME)

@@ -4,11 +4,18 @@ import { gitEnvironment } from '../../data/folders/scan/index.ts'
 /** How long a submission waits for Git. */
 const TIMEOUT_MS = 5_000
 
-/** Returns the commit that a directory has checked out, with `-dirty` if tracked files differ, if Git can tell. */
-export async function gitCommitOf(directory: string): Promise<string | undefined> {
+export interface Checkout {
+  /** Ends with `-dirty` if tracked files differ. */
+  readonly commit: string | undefined
+  readonly branch: string | undefined
+}
+
+/** Returns what a directory has checked out, as far as Git can tell. */
+export async function checkoutOf(directory: string): Promise<Checkout> {
   const settings = ['--no-optional-locks', '-c', 'core.fsmonitor=false', '-C', directory]
   const status = ['status', '--porcelain=v2', '--branch', '--untracked-files=no']
   const { stdout } = await runProgram('git', [...settings, ...status], { timeoutMs: TIMEOUT_MS, env: gitEnvironment() })
   const commit = /^# branch\.oid ([0-9a-f]+)$/m.exec(stdout)?.[1]
-  return commit && (/^[12u] /m.test(stdout) ? `${commit}-dirty` : commit)
+  const branch = /^# branch\.head (?!\(detached\)$)(.{1,255})$/m.exec(stdout)?.[1]
+  return { commit: commit && (/^[12u] /m.test(stdout) ? `${commit}-dirty` : commit), branch }
 }

@@ -1,4 +1,4 @@
 export { expandInputs } from '../../data/folders/scan/index.ts'
 export { previewFolder, sendFolder } from './send-folder.ts'
 export type { FolderContext } from './folder-job.ts'
-export { gitCommitOf } from './git-commit.ts'
+export { checkoutOf } from './git-commit.ts'

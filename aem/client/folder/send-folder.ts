@@ -1,6 +1,6 @@
 import { existsSync, realpathSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import { encode } from 'cborg'
 import { asRoostError, free, RoostError } from '../../../overlay/index.ts'
 import {
@@ -83,7 +83,7 @@ export async function previewFolder(context: FolderContext, job: FolderJob): Pro
   const inputs = inputsOf(job)
   if (await inPlaceFields(context, job).catch(() => undefined)) return undefined
   const selection = await selectJobFiles(context, job, inputs, {
-    cache: cacheFor(inputs),
+    cache: HashCache.forInputs(inputs),
     journal: journalOf(context, job),
   })
   context.output?.progress(`would send ${subjectOf(job)}: ${contentsText(selection)}`)
@@ -118,7 +118,7 @@ class Upload {
     this.#context = context
     this.#job = job
     this.#inputs = inputs
-    this.#cache = cacheFor(inputs)
+    this.#cache = HashCache.forInputs(inputs)
     this.#line = context.output && new ProgressLine(context.output, LOGGED_AFTER_MS)
     // Inputs that the user has named are sent whatever their size.
     this.#isSizeAccepted = job.yes || !job.description.stage.here
@@ -170,7 +170,7 @@ class Upload {
       signal,
       onProgress: (bytes) => reading(bytes, unhashedBytes),
     })
-    using provenance = journal && (await writeProvenance(journal, this.#job.description, selection))
+    using provenance = journal && (await writeProvenance(this.#context, journal, this.#job.description, selection))
     const snapshot = await local.take(
       provenance ? { ...selection, entries: [...selection.entries, provenance.entry] } : selection,
     )
@@ -243,14 +243,6 @@ class Upload {
       if (tookMs > 0) this.#line?.update(() => `${label} ${barText(bytes, totalBytes, tookMs)}`)
     }
   }
-}
-
-/** Loads the hash cache of a job's inputs, whose place follows the XDG Base Directory Specification. */
-function cacheFor(inputs: readonly LocalInput[]): HashCache {
-  const { XDG_CACHE_HOME: cache } = process.env
-  const directory = join(cache?.startsWith('/') ? cache : join(homedir(), '.cache'), 'roost', 'hashes')
-  const project = inputs.find(({ name }) => name === '.')
-  return new HashCache(directory, project?.file ?? inputs.map(({ file }) => file).join('\0'))
 }
 
 /** Asks before something surprising is sent. Throws `USAGE` without a terminal, and `CANCELLED` if the user declines. */

@@ -14,3 +14,5 @@ export async function loadForeground(): Promise<{
 }> {
   return { ...(await import('./file-plans.ts')), ...(await import('./follow.ts')) }
 }
+
+export const loadPlan = (): Promise<typeof import('./plan.ts')> => import('./plan.ts')

@@ -1,12 +1,13 @@
 import { hash } from 'node:crypto'
 import { encode } from 'cborg'
-import type { Plain } from '../../../overlay/index.ts'
+import { RoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import {
   commandForItem,
   commandForRow,
   isFinal,
   readDescription,
+  RUN_LABELS,
   withoutSecrets,
   type InputFile,
   type JobDescription,
@@ -57,7 +58,11 @@ export interface Recipe {
 
 /** Returns the plan if it describes a valid job, and throws otherwise. */
 export function checked(plan: Plan): Plan {
-  const { run, each } = readDescription(plan.raw)
+  const { run, each, array, labels } = readDescription(plan.raw)
+  if (!array && labels[RUN_LABELS.results] !== undefined)
+    throw new RoostError('USAGE', '--results requires --each, --each-line, --each-row, --commands or --array', {
+      hint: 'to fetch a single job into a directory, use `roost get JOB --to DIRECTORY`',
+    })
   refuseStrayPlaceholders(plan.raw)
   const columns = each?.columns
   if (columns) commandForRow(run, { columns, cells: columns.map(() => '0'), index: 1 }, each.argumentsCount)

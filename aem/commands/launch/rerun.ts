@@ -280,6 +280,7 @@ async function planFromGrid(context: CommandContext, past: PastJob, overrides: J
     secrets: exported,
     exported,
     commit: past.job.commit,
+    branch: past.job.branch,
     inputs: await fetchInputs(context, past),
     items: items && itemLabels(items, past.description.each),
     recipe: recipeOf(context, past.id),

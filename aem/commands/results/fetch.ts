@@ -5,7 +5,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { barText, ProgressLine } from '../../../lib/terminal/index.ts'
 import { diskError } from '../../data/disk/index.ts'
 import { parentOf } from '../../data/folders/index.ts'
-import { Merge, UserFolder, type FetchedJob } from '../../data/merge/index.ts'
+import { Merge, UserFolder, type FetchedJob, type ItemLayout } from '../../data/merge/index.ts'
 import { earlierJobFor, parseElementId, submittedIdOf } from '../../protocol/index.ts'
 import {
   byName,
@@ -24,6 +24,7 @@ import type { ResultPlan } from '../../service/index.ts'
 import { findJob, shortId } from '../../client/index.ts'
 import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
+import { arrangeByItem, listAppended, notesOn, runsToRearrange } from './item-results.ts'
 import { findPlan, unitDirectory } from './plan.ts'
 import { currentResultsOf, warnOfOldFiles, type CurrentResults } from './repeated-elements.ts'
 import { FetchReport, filesText } from './report.ts'
@@ -100,8 +101,10 @@ export async function fetchFolder(
 ): Promise<void> {
   const fetchCurrent = async (run: ResultPlan, merge: boolean | undefined): Promise<void> => {
     const { plan: current, repeatedElements } = await currentResultsOf(context, run)
-    await fetchResults(context, current, { ...options, merge, repeatedElements }, report)
+    const layout = await fetchResults(context, current, { ...options, merge, repeatedElements }, report)
     if (report.isComplete) await reportFetched(context, run)
+    for (const id of layout ? runsToRearrange(context, run.id, layout, new Journal(context.stateDir, options.to)) : [])
+      await fetchCurrent(await findPlan(context, id), merge)
   }
   if (!options.force) requireSameBranch(context, plan, options.to)
   for (const id of parentsOf(plan)) {
@@ -114,28 +117,37 @@ export async function fetchFolder(
   warnOfOldFiles(context, plan, options.to)
 }
 
-/** Downloads the selected results, and adds the outcome to `report`. */
+/** Downloads the selected results, and adds the outcome to `report`. Returns their layout, if that renames any. */
 export async function fetchResults(
   context: CommandContext,
   plan: ResultPlan,
   { to, force, merge, umask, selection, repeatedElements, updates = false, ...options }: FetchOptions,
   report: FetchReport,
-): Promise<void> {
-  const source = options.source ?? resultSource(context, plan.id)
+): Promise<ItemLayout | undefined> {
+  const given = options.source ?? resultSource(context, plan.id)
   const isMerged = plan.folder !== undefined || merge
   const directoryOf = (unit: ResultUnit): string => (isMerged ? '' : unitDirectory(plan, unit))
   const onWait = (): void => context.output.progress(`waiting for another command that fetches results into ${to}`)
   using _lock = await lockForFetch(context.stateDir, to, { signal: context.signal, onWait })
   // The files of several units are also compared with each other.
-  const [only] = plan.units.length === 1 && !selection ? plan.units : []
-  const listing = await (only
-    ? listForDownload(source, only, join(to, directoryOf(only)))
-    : listResults(source, plan.units, { ...selection, hashes: true }))
+  const [only] = plan.units.length === 1 && !selection && !plan.isArray && !parseElementId(plan.id) ? plan.units : []
+  const written = await (only
+    ? listForDownload(given, only, join(to, directoryOf(only)))
+    : listResults(given, plan.units, { ...selection, hashes: true }))
+  const byItem =
+    isMerged && !options.source ? await arrangeByItem(context, plan, written, { to, selection }) : undefined
+  const { listing = written, source = given, layout } = byItem ?? {}
   const journal = new Journal(context.stateDir, to)
+  for (const note of byItem ? notesOn(byItem, journal) : []) context.output.progress(note, 'warning')
   const displacedFiles = new DisplacedFiles(context.stateDir)
   displacedFiles.expire()
   if (listing.entries.length > 0) journal.requireRoom(listing.entries.length)
-  const job = { ...jobOf(context, plan, journal), repeatedElements, updates: plan.folder !== undefined || updates }
+  const job = {
+    ...jobOf(context, plan, journal),
+    repeatedElements,
+    updates: plan.folder !== undefined || updates,
+    isByItem: layout?.moves.bind(layout),
+  }
   const folder = new UserFolder(journal, job, listing.entries, { displacedFiles, suffixOf })
   const merging = new Merge(to, folder, {
     force,
@@ -189,15 +201,17 @@ export async function fetchResults(
   report.addListing(plan, listing)
   report.addDownload(plan, downloaded, { to, force })
   if (hasArrived && !force) report.addClashes(plan, await merging.listClashes())
+  if (byItem && !force) report.addClashes(plan, await listAppended(byItem, merging.destination))
   report.addLeftBehind(plan, listing, merging)
-  if (listing.failures.length > 0) return
+  if (listing.failures.length > 0) return layout
   const isWholeJob = !parseElementId(plan.id) && runsCompletedBy(context, submittedIdOf(plan.id)).length === 0
-  if (selection?.outputs) report.addMissing(plan, selection.outputs, listing, isWholeJob)
+  if (selection?.outputs) report.addMissing(plan, selection.outputs, written, isWholeJob)
   else if (plan.folder && isFinal && plan.hasOutputs && isWholeJob) {
     // A folder's results leave out the files that it has already.
     const absent = plan.outputs!.filter((name) => !/[*?[{\\]/.test(name) && !existsSync(join(to, name)))
-    report.addMissing(plan, absent, listing, isWholeJob)
+    report.addMissing(plan, absent, written, isWholeJob)
   }
+  return layout
 }
 
 async function markEdits({ stateDir, output }: CommandContext, to: string): Promise<void> {
@@ -250,6 +264,7 @@ function jobOf(
     units,
     after: parentsOf(plan),
     upload: upload ?? unrecorded,
+    snapshot: folder?.snapshot,
     wasUploadedHere: upload !== undefined,
     wasSentFromHere: upload && hasAllBases ? (name) => !isOutside(name) : undefined,
     repeats(job) {

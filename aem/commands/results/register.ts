@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { CommandContext, ConsoleAction } from '../../../overlay/contract/index.ts'
 import { examples, forViewing, JOB, KEEP_ORDER, TAG, wholeNumber } from '../arguments.ts'
-import type { GetOptions } from './get.ts'
+import type { GetCommandOptions } from './get-many.ts'
 import type { LogsOptions } from './logs.ts'
 
 /** Declares the commands that wait for jobs and fetch their output. */
@@ -33,14 +33,22 @@ export function registerResults(program: Command, context: CommandContext): void
       'after',
       examples(
         'get @last',
+        'get --follow @last',
+        'get --unfetched',
         'get @last --list',
         "get @last model.pt 'plots/*.png'",
         'get @last --all --to results',
         "get @last '~/runs' /tmp/state.ckpt",
       ),
     )
-    .argument('<job>', JOB)
-    .argument('[names...]', 'files, directories or patterns (default: all changes to a folder, or else `stage.out`)')
+    .argument('[job]', JOB)
+    .argument(
+      '[names...]',
+      'more jobs, then files, directories or patterns (default: all changes to a folder, or else `stage.out`)',
+    )
+    .option('-f, --follow', "stream the job's output until it ends, then fetch, and exit with its status")
+    .option('-w, --wait', 'like --follow, without the output')
+    .option('--unfetched', 'fetch all your ended jobs that have not been; inside a project, not those of others')
     .option('-l, --list', 'list the files instead of downloading them')
     .option('-a, --all', 'download everything that the job wrote, also in its HOME and /tmp')
     .option('--merge', 'put all elements and units into one tree instead of a directory each')
@@ -48,9 +56,10 @@ export function registerResults(program: Command, context: CommandContext): void
     .option('--attempt <number>', 'download from an earlier attempt', wholeNumber)
     .option('--to <directory>', 'destination directory; without it, changes to a folder return to that folder', '.')
     .option('--force', 'overwrite existing files')
-    .action(async (job: string, names: string[], options: GetOptions, command: Command) => {
+    .action(async (job: string | undefined, names: string[], options: GetCommandOptions, command: Command) => {
       const to = command.getOptionValueSource('to') === 'default' ? undefined : options.to
-      await (await import('./get.ts')).get(await forViewing(context), job, names, { ...options, to })
+      const { getCommand } = await import('./get-many.ts')
+      await getCommand(await forViewing(context), job === undefined ? [] : [job, ...names], { ...options, to })
     })
 }
 

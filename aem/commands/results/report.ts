@@ -266,7 +266,7 @@ export function filesText(count: number, names?: readonly string[]): string {
   return `${count} ${count === 1 ? 'file' : 'files'}${names ? ` (${someOf(names)})` : ''}`
 }
 
-function someOf(names: readonly string[]): string {
+export function someOf(names: readonly string[]): string {
   const restCount = names.length - NAMES_SHOWN_MAX
   return names.slice(0, NAMES_SHOWN_MAX).join(', ') + (restCount > 0 ? ` and ${restCount} more` : '')
 }

@@ -1,5 +1,5 @@
 import { existsSync, realpathSync } from 'node:fs'
-import { dirname, relative } from 'node:path'
+import { dirname, relative, resolve } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { isWithin } from '../../data/disk/index.ts'
@@ -34,6 +34,15 @@ export function folderPath({ stateDir, output }: Context, plan: ResultPlan): str
   }
   const path = relative('.', directory) || '.'
   return path.startsWith('..') ? directory : path
+}
+
+/** Returns the absolute path that a job's folder has on this machine, if it is here. */
+export function localFolderOf({ stateDir }: Pick<Context, 'stateDir'>, plan: ResultPlan): string | undefined {
+  const { isLocal, directory } = plan.folder ?? {}
+  if (!isLocal || directory === undefined) return undefined
+  const sent = uploadFor(stateDir, plan)?.identity
+  const renamed = sent !== undefined && sent !== directoryIdentityOf(directory) ? findFromWithin(sent) : undefined
+  return renamed === undefined ? (existsSync(directory) ? directory : undefined) : resolve(renamed)
 }
 
 /** Returns whether a path leads to the directory that a job was sent from, under whatever name. */

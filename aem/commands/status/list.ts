@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
@@ -13,7 +14,8 @@ import {
 } from '../../client/index.ts'
 import { inLocalTime, durationFlagMs, agoText, durationText, loadGrids } from '../../../lib/terminal/index.ts'
 import { jobQueryOf, type JobFilters } from '../job-filters.ts'
-import { expiryNotice, riskText } from './result-status.ts'
+import { currentProject, isOfProject, withRuns, type Runs } from '../own-runs.ts'
+import { expiryNotice, fetchText } from './result-status.ts'
 import { Screen } from './screen.ts'
 import { forViewing } from '../arguments.ts'
 
@@ -25,13 +27,14 @@ export interface ListOptions extends JobFilters {
 
 /** The default interval of `--watch`. Each refresh queries every node that has jobs. */
 const WATCH_MS = 2_000
+const COMMAND_CHARS_MAX = 60
 
 /** `roost ps`: lists the jobs of all reachable nodes, newest first. */
 export async function list(context: CommandContext, options: ListOptions): Promise<void> {
   const query = await jobQueryOf(context, options)
   for (const extra of ['estimates', 'placedOn']) query.set(extra, 'true')
   if (options.watch || options.every !== undefined) return watchList(context, query, options)
-  const [reply, names] = await Promise.all([requestJson<JobList>(context, `/jobs?${query}`), loadNames(context)])
+  const [reply, names] = await Promise.all([fetchList(context, query), loadNames(context)])
   context.output.document(reply)
   showList(context, reply, names, options)
   requireCoverage(context, reply, 'the job list')
@@ -53,8 +56,9 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
   const screen = new Screen(context.output)
   let before: ReadonlyMap<string, string> | undefined
   let gapsBefore = '[]'
+  const runs: Runs = new Map()
   for (;;) {
-    const [reply, names] = await Promise.all([requestJson<JobList>(context, `/jobs?${query}`), loadNames(context)])
+    const [reply, names] = await Promise.all([fetchList(context, query, runs), loadNames(context)])
     const gaps = JSON.stringify(reply.unreached)
     // A job that is missing from a degraded list may still exist, so it keeps its last known state.
     const now = new Map(reply.isDegraded ? before : undefined)
@@ -78,8 +82,16 @@ async function watchList(context: CommandContext, query: URLSearchParams, option
   }
 }
 
-function show({ output }: CommandContext, jobs: readonly JobSummary[], names: Names): void {
-  output.table(
+async function fetchList(context: CommandContext, query: URLSearchParams, runs?: Runs): Promise<JobList> {
+  return withRuns(context, await requestJson<JobList>(context, `/jobs?${query}`), runs)
+}
+
+/** Prints a table, with the runs of the current project first. */
+function show(context: CommandContext, listed: readonly JobSummary[], names: Names): void {
+  const project = listed.some(({ run }) => run?.directory) ? currentProject(context) : undefined
+  const rankOf = ({ run }: JobSummary): number => Number(project === undefined || !isOfProject(run?.directory, project))
+  const jobs = listed.toSorted((one, other) => rankOf(one) - rankOf(other))
+  context.output.table(
     jobs.map((job) => ({
       id: shortId(job.id),
       name: job.name,
@@ -91,7 +103,10 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], names: Na
       node: nodeText(job, names),
       start: startText(job),
       user: names.members.short(job.owner),
-      results: riskText(job.results),
+      results: fetchText(job),
+      folder: basename(job.run?.directory ?? ''),
+      branch: job.run?.branch ?? '',
+      command: commandOf(job),
       parent: job.parent ? shortId(job.parent) : '',
       reason: inLocalTime(reasonText(job)),
     })),
@@ -107,10 +122,21 @@ function show({ output }: CommandContext, jobs: readonly JobSummary[], names: Na
       ...(names.members.count > 1 ? ['user'] : []),
       ...(jobs.some(({ parent }) => parent) ? ['parent'] : []),
       'node',
-      ...(jobs.some(({ results }) => riskText(results)) ? ['results'] : []),
+      ...(jobs.some(fetchText) ? ['results'] : []),
+      ...(jobs.some(({ run }) => run?.directory) ? ['folder'] : []),
+      ...(jobs.some(({ run }) => run?.branch) ? ['branch'] : []),
+      ...(jobs.some(({ run }) => run) ? ['command'] : []),
       'reason',
     ],
   )
+}
+
+/** Shortens a command in the middle, because runs often differ in their last arguments. */
+function commandOf({ run }: JobSummary): string {
+  const chars = Array.from(run?.command.replaceAll(/\s+/g, ' ') ?? '')
+  if (chars.length <= COMMAND_CHARS_MAX) return chars.join('')
+  const startCount = COMMAND_CHARS_MAX / 3
+  return `${chars.slice(0, startCount).join('')}...${chars.slice(startCount + 3 - COMMAND_CHARS_MAX).join('')}`
 }
 
 function nodeText({ placedOn, startedAtMs }: JobSummary, names: Names): string {

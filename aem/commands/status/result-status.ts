@@ -1,5 +1,5 @@
 import { durationText, timeText } from '../../../lib/terminal/index.ts'
-import { EXPIRY_NOTICE_MS } from '../../protocol/index.ts'
+import { EXPIRY_NOTICE_MS, isFinal } from '../../protocol/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
 import { shortId, type Names } from '../../client/index.ts'
 
@@ -19,6 +19,13 @@ export function riskText(status: ResultStatus | undefined): string {
       `expire in ${durationText(Math.max(0, leftMs), { unitsCount: 1 })}`,
   ]
   return risks.filter(Boolean).join(', ')
+}
+
+/** Like `riskText`, and says if the user's own results are still to be fetched. */
+export function fetchText({ results, run, state }: JobSummary): string {
+  const isWaiting =
+    run !== undefined && isFinal(state) && results?.hasFiles && !results.isFetched && results.holders.length > 0
+  return [isWaiting && 'unfetched', riskText(results)].filter(Boolean).join(', ')
 }
 
 /** Says where a job's results are, and for how long. */

@@ -270,6 +270,7 @@ function summaryLines(job: Job & Pick<JobDetails, 'why'>, names: Names): string[
       'mounts',
       description?.mounts?.map(({ volume, path, directory }) => `${volume}:${path} at ${directory}`).join(', '),
     ],
+    ['branch', job.branch],
     ['commit', job.commit?.replace('-dirty', ' (with uncommitted changes)')],
     ['folder', description && folderText(description.stage)],
     [

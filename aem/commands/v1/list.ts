@@ -1,9 +1,8 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { asRoostError } from '../../../overlay/index.ts'
 import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../service/http/index.ts'
 import type { JobList } from '../../service/index.ts'
 import { requestJson } from '../../client/index.ts'
-import { userIdOf } from '../job-filters.ts'
+import { ownIdOf } from '../own-runs.ts'
 
 /**
  * Lists jobs. If the default limit cuts the list, the caller's older jobs are added, because programs take a job that
@@ -13,10 +12,7 @@ export async function listJobs(client: CommandContext, query: URLSearchParams): 
   const list = await requestJson<JobList>(client, `/jobs?${query}`)
   const isCut = !list.isWhole && list.jobs.length >= JOBS_LISTED_DEFAULT
   if (!isCut || query.has('limit') || query.has('user')) return list
-  const user = await userIdOf(client, 'me').catch((thrown: unknown) => {
-    // Where nobody is logged in, the caller has no jobs.
-    if (asRoostError(thrown).code !== 'NOT_MEMBER') throw thrown
-  })
+  const user = await ownIdOf(client)
   if (!user) return list
   const ownQuery = new URLSearchParams([...query, ['user', user], ['limit', String(JOBS_LISTED_MAX)]])
   const own = await requestJson<JobList>(client, `/jobs?${ownQuery}`)

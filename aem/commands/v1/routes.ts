@@ -23,8 +23,10 @@ import * as schemas from './schemas.ts'
 import type { LogsQuery } from './schemas.ts'
 import { SUBMISSION_TEXT_PATHS } from './spelled-json.ts'
 import { prepareRequest, submit, usesLocalFiles, fieldsOf } from './submit.ts'
+import { addTraceRoutes } from './trace-routes.ts'
 import { openTunnel } from './tunnel.ts'
 import { ownJob, waitFor } from './wait.ts'
+import { withRuns } from '../own-runs.ts'
 import { estimateLinked } from '../launch/index.ts'
 
 const BYTES = { type: 'application/octet-stream', reply: z.string().openapi({ format: 'binary' }) }
@@ -34,6 +36,7 @@ export function plainRoutes(): PlainRoutes {
   const router = new PlainRouter()
   addJobRoutes(router)
   addOutputRoutes(router)
+  addTraceRoutes(router)
   for (const action of Object.keys(JOB_ACTIONS) as JobAction[]) {
     const { summary, result: description, isOpenToAdmins } = JOB_ACTIONS[action]
     const operationId = action === 'event' ? 'sendJobEvent' : `${action}Job`
@@ -92,10 +95,19 @@ function addJobRoutes(router: PlainRouter): void {
       scope: 'read',
       summary: 'List jobs, newest first',
       description: 'Without `limit` and `user`, your own jobs are listed beyond the default limit.',
-      query: jobListQuerySchema,
+      query: jobListQuerySchema.extend({
+        runs: z
+          .stringbool()
+          .optional()
+          .openapi({ description: 'Add `run` to your own jobs. It needs the scope `jobs`.' }),
+      }),
       reply: jobListSchema,
     },
-    ({ client, request }) => listJobs(client, new URL(request.url).searchParams),
+    async ({ client, scopes, request, query }) => {
+      if (query.runs && scopes) requireScope(scopes, 'jobs', "reading jobs' commands")
+      const list = await listJobs(client, new URL(request.url).searchParams)
+      return query.runs ? withRuns(client, list) : list
+    },
   )
   router.add(
     'GET /jobs/{id}',

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { shape, type ShapeOf } from '../../../overlay/index.ts'
-import { earlierJobFor, EARLIER_JOBS_MAX, submittedIdOf } from '../../protocol/index.ts'
+import { earlierJobFor, EARLIER_JOBS_MAX, ELEMENTS_COUNT_MAX, submittedIdOf } from '../../protocol/index.ts'
 import { ENTRIES_COUNT_MAX, TimeSlice } from '../folders/index.ts'
 import { Destination, identityOf, ignoringErrors, isEmpty, type Journal, type JournalRecord } from '../results/index.ts'
 
@@ -27,6 +27,13 @@ export const provenanceShape = shape.record({
    * file that a job in `readTimes` got and the snapshot lacks. Absent if that is unknown.
    */
   absent: shape.optional(shape.list(name, ENTRIES_COUNT_MAX)),
+  /** The directories for the items of the arrays in `stage.results`. A worker may not read those jobs. */
+  items: shape.optional(
+    shape.list(
+      shape.record({ job: shape.text(64), directories: shape.list(shape.text(255), ELEMENTS_COUNT_MAX) }),
+      EARLIER_JOBS_MAX,
+    ),
+  ),
 })
 
 export type Provenance = ShapeOf<typeof provenanceShape>
@@ -57,6 +64,10 @@ export async function provenanceOf(
   const edited: Provenance['edited'][number][] = []
   const absent = new Set([...unmergedRuns].flatMap((job) => journal.outsideInputsOf(job)))
   const slice = new TimeSlice()
+  // A job that starts from one element gets that element's files under their own names.
+  const parted = new Set(
+    references.flatMap((one, at) => (one === submittedIdOf(ids[at]!) ? [] : submittedIdOf(ids[at]!))),
+  )
   for (const record of records) {
     if (slice.isOver) await slice.next()
     const [path, job] = [record.name.replace(/\/$/, ''), submittedIdOf(record.job)]
@@ -68,6 +79,7 @@ export async function provenanceOf(
     const looksUntouched = stats?.isFile() === true && record.identity === identityOf(stats)
     const isResult = isLeftOut || looksUntouched || (await isAsFetched(folder, record, path))
     if (isResult && (runs.has(job) ? isLeftOut : record.atMs > mergedAtMs)) open.add(path)
+    if (record.writtenAs !== undefined && parted.has(job)) open.add(record.writtenAs)
     if (isResult && !isLeftOut && record.digest) results.push({ name: path, digest: record.digest })
     if (!isResult && unmergedRuns.has(job) && !record.isProvisional) edited.push({ name: path, job })
   }

@@ -35,6 +35,9 @@ export interface FetchedJob {
   readonly after: readonly JobId[]
   /** What was known when its folder was sent. A job without a folder counts as sent after everything that is here. */
   readonly upload: Pick<Upload, 'knownUntil' | 'readAtMs' | 'undone'>
+  readonly snapshot?: string | undefined
+  /** Returns whether its results of that name are in a directory for each item. */
+  readonly isByItem?: ((name: string) => boolean) | undefined
   /** Returns whether a file that the job started with was in this directory at that time. */
   readonly wasSentFromHere?: ((name: string) => boolean) | undefined
   /** Returns whether it is a rerun of a job. A rerun of a stored folder has no upload of its own. */
@@ -114,7 +117,7 @@ export class UserFolder implements Tree {
     return known?.isRemoved === true && this.#isFromSuccessor(known)
   }
 
-  originOf(name: string, local: LocalFile | undefined, { unit }: Result): Origin {
+  originOf(name: string, local: LocalFile | undefined, { entry, unit }: Result): Origin {
     const known = this.#journal.recordOf(name)
     if (!local) return this.#whoDeleted(name, known)
     if (known?.digest !== local.digest) return this.#isTorn(local) ? 'superseded' : 'user'
@@ -127,6 +130,8 @@ export class UserFolder implements Tree {
     if (this.#isFromPredecessor(known) || repeats?.(known.job)) return 'superseded'
     if (this.#isFromEarlierAttempt(known)) return 'unseen'
     if (known.atMs > upload.knownUntil) return 'parallel'
+    // An element cannot rewrite its item's directory itself, as it would an earlier result.
+    if (entry.writtenAs !== undefined && known.writtenAs !== undefined) return 'superseded'
     // A file that a job has only updated is still the user's, such as a credential that stayed behind this time.
     return known.isGenerated ? 'unseen' : 'user'
   }
@@ -170,6 +175,7 @@ export class UserFolder implements Tree {
       ...(isGenerated && { isGenerated }),
       ...(!unit.hasExited && { isProvisional: true, ...(entry.base && { wasInput: true }) }),
       ...(isConflict && { conflictsWith: entry.name }),
+      ...(entry.writtenAs !== undefined && { writtenAs: entry.writtenAs }),
     })
   }
 
@@ -240,7 +246,8 @@ export class UserFolder implements Tree {
 
   /**
    * Lists what was fetched while the job ran, and is in none of its final lists: the job created it, and removed it again.
-   * After a success, that includes what a rerun started without and did not create again.
+   * After a success, that includes what a rerun started without and did not create again. It also includes what was
+   * fetched under its own name before another element wrote that too.
    */
   async listVanished(destination: Destination, hasSucceeded = false): Promise<Result[]> {
     const undone = (hasSucceeded ? (this.#job.upload.undone ?? []) : [])
@@ -250,7 +257,11 @@ export class UserFolder implements Tree {
     for (const { name } of undone) this.outdated.add(name)
     const caches = this.#entries.filter(({ entry }) => entry.type === 'cache')
     const vanished: Result[] = []
-    for (const known of [...this.#provisionalRecords(), ...undone]) {
+    const { isByItem } = this.#job
+    const moved = (isByItem ? this.#journal.fileRecords() : []).filter(
+      (known) => known.isGenerated && !known.writtenAs && this.#isOwn(known) && isByItem!(known.name),
+    )
+    for (const known of [...this.#provisionalRecords(), ...undone, ...moved]) {
       const name = known.name.replace(/\/$/, '')
       if (known.wasInput || this.#entryAt(name) || caches.some(({ entry }) => isWithin(name, entry.name))) continue
       const local = destination.statsOf(name) && (await destination.inspect(name))
@@ -262,7 +273,7 @@ export class UserFolder implements Tree {
 
   /** Records that the folder has everything that the job left, and lacks what it has `removed`. */
   markFetched(removed: Iterable<string>): void {
-    const { id: job, after, upload } = this.#job
+    const { id: job, after, upload, snapshot } = this.#job
     for (const { isProvisional: _isProvisional, ...known } of this.#provisionalRecords()) this.#journal.add(known)
     for (const name of removed) {
       const wasInput = this.#entryAt(name)?.base !== undefined && mainFileOf(name) === name
@@ -272,7 +283,7 @@ export class UserFolder implements Tree {
       if (entry.type === 'link' && !staysInside(entry) && !this.#journal.recordOf(entry.name))
         this.#journal.add({ name: entry.name, job, isLeftOut: true })
     const lastWriteMs = this.#journal.jobRecordOf(job)?.lastWriteMs ?? this.#lastWriteMs
-    this.#journal.add({ name: `/${job}`, job, after, readAtMs: upload.readAtMs, lastWriteMs })
+    this.#journal.add({ name: `/${job}`, job, after, snapshot, readAtMs: upload.readAtMs, lastWriteMs })
   }
 
   /** Records how new the results are that have arrived without the rest, so that make notices edits during the job. */

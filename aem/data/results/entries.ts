@@ -22,6 +22,8 @@ interface Named {
   readonly base?: Base
   /** Whether the entry is listed because it matches `stage.out`, rather than because the unit wrote it. */
   readonly isDeclared?: boolean
+  /** The path in the sandbox, if `ItemLayout` has given the entry another name. It is never sent or stored. */
+  readonly writtenAs?: string
 }
 
 export interface FileEntry extends Named {

@@ -24,13 +24,14 @@ export { readRange, sha256Of } from './file-io.ts'
 export { lockForFetch } from './fetch-lock.ts'
 export { FilePrefix } from './file-prefix.ts'
 export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'
-export { Journal, uploadOf } from './journal.ts'
+export { Journal, uploadOf, type Fetch } from './journal.ts'
 export {
   directoryIdentityOf,
   hasLostData,
   identityOf,
   ignoringErrors,
   isEmpty,
+  wasSentFrom,
   type JournalRecord,
   type Upload,
 } from './journal-file.ts'

@@ -46,12 +46,16 @@ export interface JournalRecord {
   readonly isRemoved?: boolean
   /** Set for the job's version of a conflicting file, to that file's name. */
   readonly conflictsWith?: string
+  /** Set for a file in its item's directory, to the name under which the element wrote it. */
+  readonly writtenAs?: string
   /** Set for an old version that gave up its name. */
   readonly isSetAside?: boolean
   /** Set for a directory whose `.git` was not fetched. */
   readonly lacksRepository?: boolean
   /** The jobs that a job built on. */
   readonly after?: readonly JobId[]
+  /** The snapshot that a job started from. */
+  readonly snapshot?: string | undefined
   readonly upload?: Upload
   /** When the directory was read for a job. */
   readonly readAtMs?: number
@@ -105,10 +109,14 @@ export class JournalFile {
       return
     }
     this.#hasMoved = linkInode !== undefined && linkInode !== fileInode
-    const records = this.#hasMoved
-      ? [...readRecords(file), ...readRecords(link)].sort((one, other) => one.atMs - other.atMs)
-      : readRecords(file)
-    for (const record of records) this.#apply(record)
+    for (const record of this.readAll()) this.#apply(record)
+  }
+
+  /** Reads the saved records, oldest first, including those that later ones have replaced. */
+  readAll(): JournalRecord[] {
+    const [file, link] = this.#paths()
+    if (!this.#hasMoved) return readRecords(file)
+    return [...readRecords(file), ...readRecords(link)].sort((one, other) => one.atMs - other.atMs)
   }
 
   add(record: JournalRecord): void {
@@ -192,6 +200,11 @@ export function recordAt(stateDir: string | undefined, directory: string, name: 
   const start = JSON.stringify({ name }).slice(0, -1)
   const line = readLines(stateDir && pathFor(stateDir, directory)).findLast((one) => one.startsWith(start))
   return line === undefined ? undefined : parseRecord(line)
+}
+
+/** Returns whether the directory at a real path has been sent as a job's folder. */
+export function wasSentFrom(stateDir: string | undefined, directory: string): boolean {
+  return readLines(stateDir && pathFor(stateDir, directory)).some((line) => line.includes(',"upload":{'))
 }
 
 function pathFor(stateDir: string, key: string): string {

@@ -23,6 +23,12 @@ interface Source {
   readonly prefix: string
 }
 
+/** The record of a fetched file, and the directory that its name is relative to. */
+export interface Fetch {
+  readonly record: JournalRecord
+  readonly directory: string
+}
+
 /**
  * Remembers which files in a directory came from which job, to tell an earlier result from the user's own work. It also
  * reads the records of jobs that ran in directories above and below. Names are relative to the directory.
@@ -52,6 +58,15 @@ export class Journal implements EarlierResults {
       .flatMap(({ file, prefix }) => file.records.get(path.slice(prefix.length)) ?? [])
       .sort((one, other) => one.atMs - other.atMs)
       .at(-1)
+  }
+
+  /** Lists the fetches of files into this directory and those above it, newest first. Old ones go when a journal is compacted. */
+  fetchesOf(isWanted: (record: JournalRecord, directory: string) => boolean): Fetch[] {
+    return this.#sourcesIn(this.directory)
+      .flatMap(({ file, prefix }) => file.readAll().map((record) => ({ record, directory: resolve(prefix) })))
+      .filter(({ record, directory }) => record.digest !== undefined && isWanted(record, directory))
+      .reverse()
+      .sort((one, other) => other.record.atMs - one.record.atMs)
   }
 
   /** Returns the record of a job whose results were all fetched into this directory. */

@@ -26,6 +26,7 @@ import {
 import { bytesText, type JobId } from '../../protocol/index.ts'
 import { ChunkFiles } from './chunk-files.ts'
 import { unlessMissing } from './chunk-packs.ts'
+import { KeptManifests } from './kept-manifests.ts'
 import { listChunks, SnapshotChunks, spaceOf } from './snapshot-chunks.ts'
 
 /** Identifies a stored snapshot. Users share no content, so none can learn what another has stored. */
@@ -48,6 +49,8 @@ const GRACE_MS = 5 * 60_000
 /** Limits on the snapshots that no unfinished job needs. Garbage collection reads the manifest of each. */
 const UNUSED_MS_MAX = 7 * 86_400_000
 const SNAPSHOTS_COUNT_MAX = 200
+/** The most space for the manifests of snapshots that are gone. */
+const MANIFESTS_BYTES_MAX = 256 * 1024 ** 2
 /** Disk space that folders leave free, so that the daemon can still write its logs: the smaller of these. */
 const FREE_BYTES_MIN = 1024 ** 3
 const FREE_SHARE_MIN = 0.05
@@ -250,6 +253,21 @@ export class FolderStore {
     return (await this.#require(name)).manifest
   }
 
+  /** Keeps the manifest of a stored snapshot after its contents have gone. */
+  keepManifest({ owner, sha256 }: SnapshotName): void {
+    try {
+      new KeptManifests(join(this.root, owner)).add(sha256, this.#options.wallMs())
+    } catch (thrown) {
+      throw diskError(thrown, 'cannot store the folder', 'STORE_FAILED')
+    }
+  }
+
+  /** Returns a manifest if it is stored. That does not count as a use. */
+  async findManifest(name: SnapshotName): Promise<Manifest | undefined> {
+    const found = await this.#load(name)
+    return Array.isArray(found) ? undefined : found.manifest
+  }
+
   /** Records a use of the snapshot. With `jobId`, also keeps it until that job has ended. */
   touch({ owner, sha256 }: SnapshotName, jobId?: JobId): void {
     const path = join(this.root, owner, 'uses', jobId === undefined ? sha256 : `${sha256}.${jobId}`)
@@ -322,6 +340,7 @@ export class FolderStore {
           rmSync(marker, { force: true })
         }
       }
+      bytes += await this.#retainManifests(wanted, Math.min(MANIFESTS_BYTES_MAX, bytesMax - bytes))
       const active = new Set(uses.filter(({ idleMs }) => idleMs < this.#graceMs).map(({ name }) => name.owner))
       const failures: unknown[] = []
       for (const [owner, kept] of wanted) {
@@ -333,6 +352,25 @@ export class FolderStore {
       if (failures.length > 0) throw failures[0]
       return bytes
     })
+  }
+
+  /** Adds the chunks of the kept manifests to each user's, as far as they fit. Returns their size. */
+  async #retainManifests(wanted: ReadonlyMap<string, Set<string>>, bytesMax: number): Promise<number> {
+    let bytes = 0
+    for (const [owner, kept] of wanted) {
+      const files = this.#chunksOf(owner)
+      await files.packs.load()
+      await new KeptManifests(join(this.root, owner)).retain(this.#options.wallMs(), (sha256) => {
+        const root = files.read(sha256)
+        if (!root) return false
+        const added = [{ sha256, bytes: root.length }, ...decodeRoot(root).pages].filter((one) => !kept.has(one.sha256))
+        if (added.length > 0 && bytes + sizeOfChunks(added) > bytesMax) return false
+        bytes += sizeOfChunks(added)
+        for (const chunk of added) kept.add(chunk.sha256)
+        return true
+      })
+    }
+    return bytes
   }
 
   /** Lists a user's snapshots, and removes the pins of finished jobs. */

@@ -103,6 +103,7 @@ export {
   type CheckedStatement,
   type CheckStatement,
   type Submission,
+  branchOf,
   commitOf,
   readSubmission,
 } from './submission.ts'

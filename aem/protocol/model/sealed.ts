@@ -53,7 +53,7 @@ const hiddenShape = shape.record({
 })
 
 /** The parts of a body, besides its description and inputs, that are private. A grant opens its volume to any holder. */
-const PRIVATE_PARTS: ReadonlySet<string> = new Set(['loans', 'fingerprint', 'commit', 'salt'])
+const PRIVATE_PARTS: ReadonlySet<string> = new Set(['loans', 'fingerprint', 'commit', 'branch', 'salt'])
 
 /** Divides the body of a submission into its outline and the part to encrypt. */
 export function splitBody(body: JobFields): { readonly outline: JobFields; readonly hidden: Plain } {

@@ -108,6 +108,12 @@ export function commitOf(body: unknown): string | undefined {
   return typeof commit === 'string' && /^[0-9a-f]{40,64}(-dirty)?$/.test(commit) ? commit : undefined
 }
 
+/** Returns the Git branch in a submission's body. Like the commit, it can be any value. */
+export function branchOf(body: unknown): string | undefined {
+  const { branch } = body as { readonly branch?: unknown }
+  return typeof branch === 'string' ? branch : undefined
+}
+
 /** Returns the signed `SERVE_ACTION` in a submission's body, without verifying it. */
 export function serviceGrantOf(body: unknown): NonNullable<Plain> | undefined {
   return (body as { readonly serviceGrant?: Plain }).serviceGrant ?? undefined

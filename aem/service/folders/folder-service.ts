@@ -34,6 +34,7 @@ import { openInputChunks, type InputChunks } from './input-chunks.ts'
 import { FolderPrefetch, type PrefetchDependencies } from './prefetch.ts'
 import { SnapshotRelay, type WantedChunks } from './relay.ts'
 import { FolderReplication, type Role } from './replication.ts'
+import { fileChunks, manifestLines } from './snapshot-view.ts'
 import { ResultChunks } from './result-chunks.ts'
 
 /** Garbage is collected this long after a use, and otherwise once per `IDLE_COLLECTION_MS`. */
@@ -205,7 +206,29 @@ export class FolderService implements FolderAccess {
     if (version > (job.description.stage.snapshot?.version ?? 1))
       throw malformedJob(['stage', 'snapshot'], `add \`version: ${version}\`, which is the version of its manifest`)
     this.#pin(permit)
+    if (permit.origin === this.#dependencies.host.self) this.store.keepManifest(permit)
     return this.#shipmentOf(permit, job)
+  }
+
+  /**
+   * Answers a member's request for a snapshot that they have uploaded: with its manifest as lines of JSON or, given a `path`,
+   * with that file. A local request for another submit node is passed on.
+   */
+  async show(request: Request, { via }: Caller, path: string | undefined): Promise<ReadableStream<Uint8Array>> {
+    const { host, controllers } = this.#dependencies
+    const body = request.clone()
+    const { permit } = await this.#read(request)
+    // Other nodes see submissions and uploads, so those must not open a folder.
+    if (!permit.isForReading) throw new RoostError('DENIED', 'the signed request is not for reading a folder')
+    if (permit.origin !== host.self && via !== 'peer') {
+      const init = { method: 'POST', body: await body.arrayBuffer(), signal: request.signal }
+      return (await controllers.ask(permit.origin, `/folders/show${new URL(request.url).search}`, init)).body!
+    }
+    const manifest = permit.origin === host.self ? await this.store.findManifest(permit) : undefined
+    if (!manifest) throw new RoostError('RECORD_NOT_FOUND', 'the list of its files is no longer stored')
+    return ReadableStream.from(
+      path === undefined ? manifestLines(manifest) : fileChunks(this.store, permit, manifest, path),
+    )
   }
 
   #pin({ submitted, ...name }: Permit): void {

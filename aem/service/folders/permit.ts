@@ -1,5 +1,5 @@
 import type { Host, SignedStatement } from '../../../overlay/contract/index.ts'
-import { RoostError, shape, type PeerId, type Plain } from '../../../overlay/index.ts'
+import { RoostError, shape, STATEMENT_AGE_MS_MAX, type PeerId, type Plain } from '../../../overlay/index.ts'
 import {
   readDescription,
   STATEMENT_BYTES_MAX,
@@ -17,12 +17,15 @@ export interface Permit extends SignedSnapshot {
   readonly origin: PeerId
   /** The job that the owner is about to submit, as JSON. */
   readonly job?: string | undefined
+  /** Set if the owner asks to read the snapshot. Such a request expires. */
+  readonly isForReading?: boolean | undefined
 }
 
 const sendBody = shape.record({
   controller: shape.peerId,
   sha256: shape.text(64),
   job: shape.optional(shape.text(STATEMENT_BYTES_MAX)),
+  isForReading: shape.optional(shape.boolean),
 })
 
 /** Verifies a job's submission with its update, or a request to send its folder. */
@@ -33,9 +36,13 @@ export function verifyPermit(
 ): Permit {
   if ((signed as unknown as SignedStatement).statement.action === SUBMIT_ACTION)
     return permitOf(verifyJob({ statement: signed, update }, { check, crypto: host.runtime.crypto }))
-  const { owner, body } = check(signed, SEND_FOLDER_ACTION, { fresh: false })
-  const { controller, sha256, job } = sendBody(body, 'statement')
-  return { statement: encodeStatement(signed), owner, sha256: requireHash(sha256), origin: controller, job }
+  const { owner, body, isCountersigned } = check(signed, SEND_FOLDER_ACTION, { fresh: false })
+  const { controller: origin, sha256, job, isForReading } = sendBody(body, 'statement')
+  if (isForReading && isCountersigned) throw new RoostError('DENIED', "a job may not read its owner's folders")
+  const ageMs = host.runtime.wallMs - (signed as unknown as SignedStatement).statement.atMs
+  if (isForReading && ageMs > STATEMENT_AGE_MS_MAX)
+    throw new RoostError('STATEMENT_STALE', 'the signed request has expired')
+  return { statement: encodeStatement(signed), owner, sha256: requireHash(sha256), origin, job, isForReading }
 }
 
 export function permitOf(submitted: SignedJob): Permit {

@@ -9,6 +9,7 @@ import {
 import type { Caller, SignedStatement } from '../../../overlay/contract/index.ts'
 import {
   amend,
+  branchOf,
   commitOf,
   groupsOf,
   jobNumberOf,
@@ -141,11 +142,12 @@ export function withWholeBody({ sealed: _sealed, ...job }: Job, body: Plain): Jo
   const { revision } = job.description ?? {}
   const description =
     revision === undefined ? submitted : amend(submitted, { revision, changes: (job.changes ?? {}) as JobChanges })
-  const commit = commitOf(body)
+  const [commit, branch] = [commitOf(body), branchOf(body)]
   return {
     ...job,
     ...(structuredClone({ description, inputs }) as Pick<Job, 'description' | 'inputs'>),
     ...(commit && { commit }),
+    ...(branch && { branch }),
   }
 }
 

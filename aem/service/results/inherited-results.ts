@@ -4,10 +4,11 @@ import { setTimeout } from 'node:timers/promises'
 import { asRoostError, RoostError, withRetries } from '../../../overlay/index.ts'
 import { earlierJobFor, OVERLAY_ROOT, submittedIdOf, type JobId, type UnitOrder } from '../../protocol/index.ts'
 import { PROVENANCE_NAME } from '../../data/folders/index.ts'
-import { Merge } from '../../data/merge/index.ts'
+import { ItemLayout, Merge } from '../../data/merge/index.ts'
 import {
   cachesIn,
   Destination,
+  elementOf,
   PagedListing,
   type ListedEntry,
   type ResultSource,
@@ -18,7 +19,7 @@ import { encodeStatement } from '../http/index.ts'
 import { FolderEdits, moveFutureTimes } from './folder-edits.ts'
 import type { ResultCall } from './held-results.ts'
 import { InheritedTree, jobOf } from './inherited-tree.ts'
-import { withoutReplacedUnits } from './partial-reruns.ts'
+import { areRunsOfOneArray, withoutReplacedUnits } from './partial-reruns.ts'
 import type { JobOutline, ResultPlans } from './result-plans.ts'
 import type { ResultRouter } from './result-router.ts'
 
@@ -33,8 +34,7 @@ interface Dependencies {
 
 /** What the jobs that were applied so far mean for the next one. */
 interface Chain {
-  /** The jobs that come after the current one. */
-  readonly later: readonly JobId[]
+  readonly jobIds: readonly JobId[]
   readonly listings: PagedListing[]
   /** By the id of each job or whole array. Empty with an overlay. */
   readonly outlines: ReadonlyMap<JobId, JobOutline>
@@ -47,6 +47,7 @@ interface Listed {
   readonly jobId: JobId
   readonly source: ResultSource
   readonly started: readonly ResultUnit[]
+  readonly exited: readonly ResultUnit[]
   readonly listing: PagedListing
   readonly hasUnfinished: boolean
 }
@@ -85,10 +86,10 @@ export async function inheritResults(
       Math.min(...[...outlines].map(([id, { submittedAtMs }]) => tree.readTimes.get(id) ?? submittedAtMs)),
     )
   const listings: PagedListing[] = []
-  for (const [at, jobId] of pending.entries()) {
+  const chain: Chain = { jobIds, listings, outlines, edits, tree }
+  for (const jobId of pending) {
     if (!order.overlay && !outlines.has(submittedIdOf(jobId))) continue
     const call: ResultCall = { jobId, submission, signal, caller: { via: 'process' } }
-    const chain: Chain = { later: jobIds.slice(at + 1), listings, outlines, edits, tree }
     const list = (): Promise<Listed> => listJob(dependencies, order, call, chain)
     let listed = await read(jobId, list)
     if (!listed) continue
@@ -117,12 +118,31 @@ function inherit<Result>(jobId: JobId, signal: AbortSignal, step: () => Promise<
   return withRetries(attempt, { attemptsCountMax: TRIES_COUNT_MAX, isRetryable, wait })
 }
 
-async function listJob(
+async function listJob(dependencies: Dependencies, order: UnitOrder, call: ResultCall, chain: Chain): Promise<Listed> {
+  const { jobIds, outlines, tree } = chain
+  const listed = await listAsWritten(dependencies, order, call, chain)
+  const { jobId, source, exited, listing } = listed
+  const array = submittedIdOf(jobId)
+  if (order.overlay || elementOf(exited[0]?.unitId) === undefined) return listed
+  let layout = ItemLayout.requestedBy(outlines.get(array)!.labels)
+  if (!layout && jobId === array) {
+    const runs = [listing]
+    for (const other of jobIds.filter((id) => areRunsOfOneArray(id, array, outlines)))
+      runs.push((await listAsWritten(dependencies, order, { ...call, jobId: other }, chain)).listing)
+    layout = await ItemLayout.neededBy(runs)
+  }
+  if (!layout) return listed
+  const arranged = layout.apply(source, tree.items.get(array))
+  return { ...listed, source: arranged, listing: await PagedListing.of(arranged, exited, { hashes: true }) }
+}
+
+async function listAsWritten(
   { plans, router }: Dependencies,
   { overlay }: UnitOrder,
   call: ResultCall,
-  { later, outlines }: Chain,
+  { jobIds, outlines }: Chain,
 ): Promise<Listed> {
+  const later = jobIds.slice(jobIds.indexOf(call.jobId) + 1)
   const source: ResultSource = {
     list: (request) => router.list(request, call),
     async *read(request) {
@@ -134,7 +154,7 @@ async function listJob(
   const units = await withoutReplacedUnits(started, later, outlines, unitsOf)
   const exited = units.filter(({ hasExited }) => hasExited)
   const listing = await (overlay ? listOverlay(source, exited) : PagedListing.of(source, exited, { hashes: true }))
-  return { jobId: call.jobId, source, started, listing, hasUnfinished: exited.length < units.length }
+  return { jobId: call.jobId, source, started, exited, listing, hasUnfinished: exited.length < units.length }
 }
 
 /** With an overlay, the jobs are steps in one file system, so everything in it carries over. */

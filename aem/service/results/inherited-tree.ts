@@ -22,6 +22,8 @@ export class InheritedTree implements Tree {
   readonly arrived: [name: string, sha256: string][] = []
   /** When the folder was read for each job or whole array, as far as that is known. */
   readonly readTimes: ReadonlyMap<JobId, number>
+  /** The directories for the items of each array, as far as they are known. */
+  readonly items: ReadonlyMap<JobId, readonly string[]>
   readonly #sandbox: string
   readonly #runs: readonly JobId[]
   readonly #outlines: Outlines
@@ -41,6 +43,7 @@ export class InheritedTree implements Tree {
     const { merged, open, results, edited, absent } = provenance
     this.#goesByTimes = hasFormerDefaults && provenance === NO_PROVENANCE
     this.readTimes = new Map(provenance.readTimes.map(({ job, atMs }) => [job, atMs]))
+    this.items = new Map(provenance.items?.map(({ job, directories }) => [job, directories]))
     this.#sandbox = sandbox
     this.#runs = jobIds.map(submittedIdOf)
     this.#outlines = outlines

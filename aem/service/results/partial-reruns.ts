@@ -40,6 +40,12 @@ export function relationOf(
   return started.some(({ unitId }) => elementOf(unitId) === element) ? 'superseded' : 'sibling'
 }
 
+/** Returns whether one of two whole arrays repeats some elements of the other. */
+export function areRunsOfOneArray(one: JobId, other: JobId, outlines: Outlines): boolean {
+  const areKnown = outlines.has(one) && outlines.has(other)
+  return areKnown && (isPartialRerunOf(one, other, outlines) || isPartialRerunOf(other, one, outlines))
+}
+
 function isPartialRerunOf(rerun: JobId, array: JobId, outlines: Outlines): boolean {
   const firstRunOf = (id: JobId): JobId => outlines.get(id)?.labels[RUN_LABELS.first] ?? id
   const isPartial = outlines.get(rerun)?.labels[RUN_LABELS.partOf] !== undefined

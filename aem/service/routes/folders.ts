@@ -66,6 +66,17 @@ export const routes = {
       'The progress; repeat the request until the copy is complete',
     ),
   }),
+  show: route('POST /folders/show', {
+    summary: 'Read the list of files of a snapshot that you have uploaded, or one of its files',
+    access: { callers: LOCAL_OR_PEER, signed: 'job.send-folder' },
+    audit: { when: 'refused' },
+    description: `${BODY} The statement's body also has \`isForReading: true\`.`,
+    request: { query: z.object({ path: z.string().max(4_096).optional() }) },
+    responses: bytes(
+      'application/octet-stream',
+      'Lines of `{ name, content, bytes, mode }` in JSON, or the file at `path`',
+    ),
+  }),
   offer: route('POST /folders/offer', {
     summary: 'Make this node fetch a snapshot and pass it on, as a keeper or a likely worker',
     access: { callers: ['peer'], signed: 'job.send-folder' },
@@ -119,6 +130,10 @@ export function folderRoutes({ folders, savedFiles }: RouteHandlers) {
     .openapi(routes.replicate, async (context) =>
       context.json(await folders.replicate(context.req.raw, context.env.caller), 200),
     )
+    .openapi(routes.show, async (context) => {
+      const body = await folders.show(context.req.raw, context.env.caller, context.req.valid('query').path)
+      return context.body(body, 200, { 'content-type': 'application/octet-stream' }) as never
+    })
     .openapi(routes.chunking, (context) => context.json({ chunking: 'content-defined' as const }, 200))
     .openapi(routes.offer, async (context) => {
       const lines = await folders.accept(context.req.raw, context.env.caller, context.req.valid('query').role)

@@ -258,10 +258,10 @@ test.each(['roost get $J', ':'])("a repeated element keeps another one's version
   })
   const outcome = await project.sh(
     `J=$(roost run ${REMOTE} -d --here --array 1-2 sh el.sh); (roost wait $J; ${get}) >&2; touch fixed
-    roost rerun $J --failed; for _ in 1 2; do roost get $J >&2; echo $? $(cat result result.*); done`,
+    roost rerun $J --failed; for _ in 1 2; do roost get $J >&2; echo $? $(ls -d result* 2>/dev/null) $(cat by-item/[12]/result); done`,
   )
-  expect(outcome.stdout, outcome.stderr).toMatch(/^(7 (1 2|2 1)\n){2}$/)
-  expect(outcome.stderr).toContain('units wrote different contents to 1 file (result)')
+  expect(outcome.stdout, outcome.stderr).toBe('0 1 2\n'.repeat(2))
+  expect(outcome.stderr).toContain('several elements wrote result')
 })
 
 test("a dependant gets its predecessor's result, even if another job's is in the folder", async () => {

@@ -1,8 +1,10 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { writeFileAtomicSync } from '../../../../lib/common/disk/index.ts'
 import { isContent, needsSizes, sha256Of, type Chunking, type Content } from '../index.ts'
 import { CREDENTIAL_RULES } from './credentials.ts'
+import type { LocalInput } from './input-patterns.ts'
 import type { LocalFile } from './selection.ts'
 
 /**
@@ -45,6 +47,14 @@ export class HashCache {
   constructor(directory: string | undefined, key: string) {
     this.#path = directory && join(directory, sha256Of(CREDENTIAL_RULES + key))
     this.#rows = readRows(this.#path)
+  }
+
+  /** Loads the cache of a job's inputs, whose place follows the XDG Base Directory Specification. */
+  static forInputs(inputs: readonly LocalInput[]): HashCache {
+    const { XDG_CACHE_HOME: cache } = process.env
+    const directory = join(cache?.startsWith('/') ? cache : join(homedir(), '.cache'), 'roost', 'hashes')
+    const project = inputs.find(({ name }) => name === '.')
+    return new HashCache(directory, project?.file ?? inputs.map(({ file }) => file).join('\0'))
   }
 
   /** Returns whether a file is unchanged since it was hashed. */

@@ -13,6 +13,8 @@ export const RUN_LABELS = {
   partOf: 'roost/part-of',
   /** Marks a partial rerun that started without the files of its elements' earlier runs, which it therefore replaces. */
   startsOver: 'roost/starts-over',
+  /** Names the directory in which each element of an array gets a directory for all of its results. */
+  results: 'roost/results',
 } as const
 
 /** Parses `stage.results`: the jobs whose results are applied to the sandbox before a unit starts, oldest first. */

@@ -77,3 +77,13 @@ export {
   type BackupList,
   type ResultPlan,
 } from './results.ts'
+export {
+  comparisonSchema,
+  diffSchema,
+  fileOriginSchema,
+  originSchema,
+  type Comparison,
+  type FileChange,
+  type FileOrigin,
+  type SettingChange,
+} from './trace.ts'

@@ -99,6 +99,7 @@ export const jobSchema = z
     commit: z.string().optional().openapi({
       description: "The folder's Git commit, with `-dirty` if tracked files differed. Visible only to the owner.",
     }),
+    branch: z.string().optional().openapi({ description: "The folder's Git branch. Visible only to the owner." }),
     inputs: z.array(z.object({ name: z.string(), bytes: z.number(), sha256: z.string() })).optional(),
     state: z.enum(JOB_STATES),
     status,
@@ -227,6 +228,12 @@ const jobSummarySchema = z
       }),
     estimate: estimateSchema.optional(),
     results,
+    run: z
+      .object({ command: z.string(), directory: z.string().optional(), branch: z.string().optional() })
+      .optional()
+      .openapi({
+        description: 'With `runs` in `GET /v1/jobs`, for your own newest jobs: what each ran, and from where.',
+      }),
     perUnit: z
       .object({ cores: count, gpus: count })
       .optional()

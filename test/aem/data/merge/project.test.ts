@@ -308,12 +308,14 @@ describe('a directory that both sides created', () => {
     const sweep = await project.submit({ elementsCount: 2 })
     for (const [at, rate] of ['a', 'b'].entries()) folderWith(resultsOf(rate), sweep.sandboxes[at])
     const next = await project.submit({ after: [sweep] })
-    expect(await project.fetch(sweep)).toBe('units wrote different contents to 1 file (runs/0)')
+    expect(await project.fetch(sweep)).toBeUndefined()
     const whole = {
-      ...resultsOf('a'),
+      'logs/a': 'a',
       'logs/b': 'b',
-      'runs/0.roost-element-2/rate': 'b',
-      'runs/0.roost-element-2/deep/b.pt': 'b',
+      'by-item/1/runs/0/rate': 'a',
+      'by-item/1/runs/0/deep/a.pt': 'a',
+      'by-item/2/runs/0/rate': 'b',
+      'by-item/2/runs/0/deep/b.pt': 'b',
     }
     expect([tree(), treeOf(next.sandbox)]).toEqual([whole, whole])
   })
@@ -380,7 +382,11 @@ describe('a database with a log', () => {
     const sweep = await project.submit({ elementsCount: 3 })
     for (const [at, log] of ['a', 'b', 'a'].entries()) folderWith({ 'db-wal': log }, sweep.sandboxes[at])
     await project.fetch(sweep)
-    expect(tree()).toEqual({ db, 'db-wal': 'a', 'db.roost-element-2': db, 'db.roost-element-2-wal': 'b' })
+    const copies = ['a', 'b', 'a'].map((log, at) => ({
+      [`by-item/${at + 1}/db`]: db,
+      [`by-item/${at + 1}/db-wal`]: log,
+    }))
+    expect(tree()).toEqual(Object.assign({ db }, ...copies))
   })
 
   test("does not get another element's main file", async () => {
@@ -389,7 +395,7 @@ describe('a database with a log', () => {
     folderWith({ db: `${db}closed` }, sweep.sandboxes[0])
     folderWith({ 'db-wal': 'open' }, sweep.sandboxes[1])
     await project.fetch(sweep)
-    expect(tree()).toEqual({ db: `${db}closed`, 'db.roost-element-2': db, 'db.roost-element-2-wal': 'open' })
+    expect(tree()).toEqual({ db, 'by-item/1/db': `${db}closed`, 'by-item/2/db': db, 'by-item/2/db-wal': 'open' })
   })
 
   test('is kept apart, with its main file, if that has changed here', async () => {

@@ -35,6 +35,8 @@ export interface Job {
 export class Project {
   /** The state of every job. */
   state = 'done'
+  /** The labels of every job. */
+  labels: Record<string, string> = {}
   readonly root = realpathSync(temporaryDirectory())
   readonly folder = join(this.root, 'folder')
   readonly stateDir = join(this.root, 'state')
@@ -50,7 +52,7 @@ export class Project {
     sign: async () => ({}),
     node: async () => NODE,
     fetch: async (url: string, { body }: { body?: string } = {}) => {
-      if (body === undefined) return Response.json({ state: this.state, units: [] })
+      if (body === undefined) return Response.json({ state: this.state, units: [], labels: this.labels })
       const chunks = url.endsWith('/list') ? this.#lines(JSON.parse(body)) : this.#read(JSON.parse(body))
       return new Response(ReadableStream.from(chunks))
     },
@@ -80,7 +82,7 @@ export class Project {
     for (const { id: parent, snapshot } of after)
       journal.recordReadTime(parent, journal.uploadOf(snapshot) ?? { readAtMs: 0 })
     const selection = await selectJobFiles(this.#context, job, [{ name: '.', file: this.folder }], { cache, journal })
-    using provenance = await writeProvenance(journal, description, selection)
+    using provenance = await writeProvenance(this.#context, journal, description, selection)
     const local = new LocalSnapshot(cache, { chunking })
     const entries = [...selection.entries, ...(provenance ? [provenance.entry] : [])]
     const snapshot = `${(await local.take({ ...selection, entries })).sha256}${id}`
@@ -164,7 +166,7 @@ export class Project {
     const plans = {
       outlineOf: async (id: string) => ({
         name: id,
-        labels: {},
+        labels: this.labels,
         submittedAtMs: this.#jobs.get(id)?.submittedAtMs ?? 0,
       }),
       unitsOf: async (id: string) => this.#unitsOf(id),

@@ -174,3 +174,18 @@ test('collection removes nothing if the manifest of a needed snapshot cannot be 
   fault.repair()
   expect((await store.missing(name)).chunks).toEqual([])
 })
+
+test('keeps the manifest of an upload for a year after its contents have gone', async () => {
+  let nowMs = Date.UTC(2030, 0)
+  const store = openStore({ wallMs: () => nowMs })
+  const [kept, other] = [await upload(store, folderWith({ a: 'one' })), await upload(store, folderWith({ b: 'two' }))]
+  store.keepManifest(kept)
+  nowMs += 30 * 24 * HOUR_MS
+  await store.collectGarbage()
+  expect((await store.findManifest(kept))?.entries.map(({ path }) => path)).toEqual(['a'])
+  expect([await store.findManifest(other), store.has(kept, sha256Of('one'))]).toEqual([undefined, false])
+  expect((await store.missing(kept)).chunks).toMatchObject([{ sha256: sha256Of('one') }])
+  nowMs += 365 * 24 * HOUR_MS
+  await store.collectGarbage()
+  expect(await store.findManifest(kept)).toBeUndefined()
+})

@@ -26,13 +26,12 @@ function padding(prefix: string, length: number): ResultEntry[] {
 
 const COUNTS = [0, LISTING_PAGE_COUNT - 2, LISTING_PAGE_COUNT - 1, LISTING_PAGE_COUNT, LISTING_PAGE_COUNT + 1]
 
-test.each(COUNTS)('the first element keeps a name that follows %i others', async (count) => {
+test.each(COUNTS)('each element has its own version of a name that follows %i others', async (count) => {
   const sandbox = temporaryDirectory()
   const elements = [[...padding('a', count), file('m', '1')], [file('m', '2'), file('z', '2')], [file('m', '1')]]
   const warnings = await inherit(sandbox, [elements])
-  const tree = Object.fromEntries(readdirSync(sandbox).map((name) => [name, readFileSync(join(sandbox, name), 'utf8')]))
-  expect(tree).toEqual({ m: '1', 'm.roost-element-1': '2', z: '2' })
-  expect(warnings).toEqual([`job ${jobIdAt(0)}: another version of m is in m.roost-element-1`])
+  expect(treeOf(sandbox)).toEqual({ 'by-item/0/m': '1', 'by-item/1/m': '2', 'by-item/2/m': '1', z: '2' })
+  expect(warnings).toEqual([])
 })
 
 test.each(COUNTS)('finds parallel writes to names that follow %i others', async (count) => {
@@ -68,7 +67,7 @@ test.each([
 })
 
 test.each([
-  { labels: PARTIAL, tree: { m: '1', 'm.roost-element-0': '2' } },
+  { labels: PARTIAL, tree: { 'by-item/0/m': '2', 'by-item/1/m': '1' } },
   { labels: {}, tree: { m: '2' } },
 ])("an array with $labels that rewrites another element's file leaves $tree", async ({ labels, tree }) => {
   const sandbox = temporaryDirectory()

@@ -1,0 +1,72 @@
+import { existsSync, realpathSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { asRoostError } from '../../overlay/index.ts'
+import type { CommandContext } from '../../overlay/contract/index.ts'
+import { isWithin } from '../data/disk/index.ts'
+import { wasSentFrom } from '../data/results/index.ts'
+import { commandText, isLauncher } from '../protocol/index.ts'
+import type { JobList, JobSummary } from '../service/index.ts'
+import { forEachUntilFailure, REQUESTS_AT_ONCE, signedJob } from '../client/index.ts'
+import { userIdOf } from './job-filters.ts'
+
+/** Tells the user's runs apart: by what each ran, and by the project that it came from. */
+
+/** How many of the newest jobs are described. Each costs a signed request. */
+const DESCRIBED_COUNT_MAX = 200
+/** How long a list waits for descriptions. Without one, it still shows the job. */
+const WAIT_MS = 5_000
+
+export type Runs = Map<string, JobSummary['run']>
+
+/** Adds `run` to the user's own jobs. `known` has the descriptions from earlier calls, and gets the new ones. */
+export async function withRuns(context: CommandContext, list: JobList, known: Runs = new Map()): Promise<JobList> {
+  const user = list.jobs.length > 0 ? await ownIdOf(context) : undefined
+  const own = list.jobs.filter(({ owner, reserved }) => owner === user && !reserved).slice(0, DESCRIBED_COUNT_MAX)
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(WAIT_MS)])
+  const hurried = {
+    ...context,
+    fetch: ((url, init) => context.fetch(url, { ...init, signal })) as typeof context.fetch,
+  }
+  const unknown = own.filter(({ id, isStale }) => !known.has(id) && !isStale)
+  await forEachUntilFailure(unknown, REQUESTS_AT_ONCE, async ({ id, name }) => {
+    const { description, sealed, branch } = (await signedJob(hurried, id).catch(() => undefined)) ?? {}
+    if (!description || sealed !== undefined) return
+    const command = commandText(description.run)
+    const directory = description.stage.directory
+    known.set(id, {
+      command: isLauncher(description.run) ? command.replace('(script)', () => name) : command,
+      directory,
+      branch,
+    })
+  })
+  return { ...list, jobs: list.jobs.map((job) => (known.has(job.id) ? { ...job, run: known.get(job.id) } : job)) }
+}
+
+/** Returns the user's member id, or undefined if nobody is logged in. */
+export function ownIdOf(context: CommandContext): Promise<string | undefined> {
+  return userIdOf(context, 'me').catch((thrown: unknown) => {
+    if (asRoostError(thrown).code !== 'NOT_MEMBER') throw thrown
+    return undefined
+  })
+}
+
+/** Returns the project that the current directory is in: the nearest Git work tree, or else the nearest folder that was sent with a job. */
+export function currentProject({ stateDir }: Pick<CommandContext, 'stateDir'>): string | undefined {
+  const above: string[] = []
+  for (let path = realOrSame('.'); path !== dirname(path); path = dirname(path)) above.push(path)
+  return above.find((path) => existsSync(join(path, '.git'))) ?? above.find((path) => wasSentFrom(stateDir, path))
+}
+
+/** Returns whether a job's folder is in a project, or contains it. */
+export function isOfProject(directory: string | undefined, project: string): boolean {
+  const real = directory && realOrSame(directory)
+  return real !== undefined && (isWithin(real, project) || isWithin(project, real))
+}
+
+function realOrSame(path: string): string {
+  try {
+    return realpathSync.native(path)
+  } catch {
+    return path
+  }
+}

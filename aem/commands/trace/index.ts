@@ -1,0 +1,2 @@
+export { registerTrace } from './register.ts'
+export { loadTrace } from './lazy.ts'
