@@ -3,7 +3,14 @@ import { matchesGlob, relative, resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
-import { isFinal, readDescription, SAME_ELEMENT, type Each, type JobDescription } from '../../protocol/index.ts'
+import {
+  isFinal,
+  parseElementId,
+  readDescription,
+  SAME_ELEMENT,
+  type Each,
+  type JobDescription,
+} from '../../protocol/index.ts'
 import { Journal, listResults } from '../../data/results/index.ts'
 import {
   findJob,
@@ -89,7 +96,10 @@ async function mayChangeItems(
   if (named.some((top) => top.includes('{') || top === '..')) return true
   const isSource = (top: string): boolean => [...named, ...targets].some((one) => one === top || matchesGlob(top, one))
   for (const id of ids) {
-    const { entries, failures } = await listResults(resultSource(context, id), (await findPlan(context, id)).units, {})
+    const { isArray, units } = await findPlan(context, id)
+    // A fetch may move the results of elements to directories of their own.
+    if (isArray || parseElementId(id)) return true
+    const { entries, failures } = await listResults(resultSource(context, id), units, {})
     if (failures.length > 0 || entries.some(({ entry }) => isSource(topOf(entry.name)))) return true
   }
   return false
