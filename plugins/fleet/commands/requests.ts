@@ -1,6 +1,6 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import type { Plain } from '../../../overlay/index.ts'
-import { encodeSigned } from '../signing/index.ts'
+import { encodeSigned } from '../../../lib/common/signing/index.ts'
 
 /** Calls a route below `/fleet`. */
 export async function request<Reply>(

@@ -1,7 +1,7 @@
 import type { Context } from 'hono'
 import type { RouteBindings } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { decodeSigned, requireAdmin } from '../signing/index.ts'
+import { decodeSigned, requireAdmin } from '../../../lib/common/signing/index.ts'
 import type { Call, Fleet, Operation, SignedCall } from './part.ts'
 import type { RunningPart, RunningParts } from './running-parts.ts'
 import { validate } from './validate.ts'

@@ -2,7 +2,7 @@ import type { z } from 'zod'
 import { boundedJson } from '../../../lib/http/index.ts'
 import type { Host } from '../../../overlay/contract/index.ts'
 import { errorFromRecord, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { encodeSigned } from '../signing/index.ts'
+import { encodeSigned } from '../../../lib/common/signing/index.ts'
 import type { SignedCall } from './part.ts'
 
 const REPLY_BYTES_MAX = 4 * 1024 * 1024

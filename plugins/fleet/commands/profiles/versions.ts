@@ -17,7 +17,7 @@ import {
 } from '../../profile/index.ts'
 import { readDirectory } from '../../profile/read/index.ts'
 import type { VersionReport } from '../../service/profiles/index.ts'
-import { signedText } from '../../signing/index.ts'
+import { signedText } from '../../../../lib/common/signing/index.ts'
 import { lineDiff } from '../line-diff.ts'
 import { request } from '../requests.ts'
 import { printDrift } from '../resources/index.ts'

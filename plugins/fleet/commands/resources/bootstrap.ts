@@ -1,7 +1,7 @@
 import type { CommandContext } from '../../../../overlay/contract/index.ts'
 import { isAttributeName, RoostError, TICKET_USES_MAX } from '../../../../overlay/index.ts'
 import { durationFlagMs } from '../../../../lib/terminal/index.ts'
-import { encodeSigned } from '../../signing/index.ts'
+import { encodeSigned } from '../../../../lib/common/signing/index.ts'
 import { cloudConfigOf, shellScriptOf, type Bootstrap } from './bootstrap-script.ts'
 
 interface Flags {

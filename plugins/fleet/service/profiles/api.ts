@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { RoostError } from '../../../../overlay/index.ts'
 import { compileProfiles, requireNoProblems, type NodeProfile } from '../../profile/index.ts'
-import { decodeSigned, signedText } from '../../signing/index.ts'
+import { decodeSigned, signedText } from '../../../../lib/common/signing/index.ts'
 import type { Fleet } from '../part.ts'
 import type { ProfilesApi } from '../running-parts.ts'
 import { ProfileCache } from './cache.ts'

@@ -1,7 +1,7 @@
 import { lineStream } from '../../../../lib/http/index.ts'
 import { isOwner, RoostError, fanOut } from '../../../../overlay/index.ts'
 import type { JsonMap, NodeProfile } from '../../profile/index.ts'
-import { decodeSigned } from '../../signing/index.ts'
+import { decodeSigned } from '../../../../lib/common/signing/index.ts'
 import type { Fleet, Handlers } from '../part.ts'
 import type { ProfileCache } from './cache.ts'
 import { describePeer, describeSelf } from './machines.ts'

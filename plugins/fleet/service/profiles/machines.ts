@@ -3,7 +3,7 @@ import { z } from 'zod'
 import type { Host, SignedStatement } from '../../../../overlay/contract/index.ts'
 import { asRoostError, type Attributes } from '../../../../overlay/index.ts'
 import { profilesSchema, type Machine, type NodeProfile } from '../../profile/index.ts'
-import { encodeSigned } from '../../signing/index.ts'
+import { encodeSigned } from '../../../../lib/common/signing/index.ts'
 import { enrollmentPathOf, type Target } from '../agent/index.ts'
 import { askNode } from '../peers.ts'
 

@@ -1,7 +1,7 @@
 import type { SignedStatement, Trust } from '../../../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../../../overlay/index.ts'
 import { APPLY_ACTION, decodeContent } from '../../profile/index.ts'
-import { requireAdmin } from '../../signing/index.ts'
+import { requireAdmin } from '../../../../lib/common/signing/index.ts'
 import type { Fleet } from '../part.ts'
 import type { VerifiedVersion } from '../running-parts.ts'
 import { validate } from '../validate.ts'

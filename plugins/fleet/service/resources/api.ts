@@ -3,7 +3,7 @@ import { asRoostError, Mutex, RoostError, Semaphore, type PeerId } from '../../.
 import { KINDS, type Kind } from '../../agent/index.ts'
 import { applyProfile, checkProfile, restrictConfiguration, resumeServices } from '../../resources/index.ts'
 import type { Machine, RunOptions } from '../../resources/index.ts'
-import { encodeSigned } from '../../signing/index.ts'
+import { encodeSigned } from '../../../../lib/common/signing/index.ts'
 import type { Fleet, Handlers, SignedCall } from '../part.ts'
 import { askNode } from '../peers.ts'
 import type { ResourcesApi } from '../running-parts.ts'

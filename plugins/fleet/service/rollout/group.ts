@@ -14,7 +14,7 @@ import {
   stepReply,
 } from '../../protocol/index.ts'
 import type { RequireAdmin, SurveyPorts } from '../../protocol/index.ts'
-import { requireAdmin } from '../../signing/index.ts'
+import { requireAdmin } from '../../../../lib/common/signing/index.ts'
 import type { Fleet } from '../part.ts'
 import { askNode } from '../peers.ts'
 import { pathOf } from './paths.ts'
