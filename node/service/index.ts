@@ -20,7 +20,7 @@ export {
   type Launch,
   type RememberedFlags,
 } from './launch.ts'
-export { findOldVersions, findVersionRecords } from './old-versions.ts'
+export { findOldVersions, findVersionRecords, versionIdOf } from './old-versions.ts'
 export { isDaemon, isShim, listProcesses, usesDirectory, type LocalProcess } from './processes.ts'
 export { lookUpAccount, type Account } from './programs.ts'
 export type { Service, ServiceDefinition, ServiceState } from './service.ts'

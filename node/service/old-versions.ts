@@ -1,6 +1,7 @@
-// Finds the versions that `roost deploy` has installed and nothing uses. Machines can share the directory, and cannot
-// see each other's processes, so each lists what it needs in a record, `.used-by-HOST`. Its first line is the current
-// version and its second the previous one. A deployment in progress claims its version in `.used-by-HOST.next`.
+// Finds the versions that `roost deploy` or `roost upgrade` has installed and nothing uses. Machines can share the
+// directory, and cannot see each other's processes, so each lists what it needs in a record, `.used-by-HOST`. Its first
+// line is the current version and its second the previous one. A deployment in progress claims its version in
+// `.used-by-HOST.next`.
 import { readdirSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
@@ -75,6 +76,11 @@ export function findVersionRecords(directory: string): { readonly own: string; r
     .filter((name) => name.startsWith(RECORD_PREFIX) && !name.endsWith('.next'))
     .map((name) => name.slice(RECORD_PREFIX.length))
   return { own: join(directory, RECORD_PREFIX + hostname()), others: hosts.filter((host) => host !== hostname()) }
+}
+
+/** Returns the name of the directory for the tarball with this hash. */
+export function versionIdOf(sha256: string): string {
+  return sha256.slice(0, 16)
 }
 
 function isId(name: string): boolean {

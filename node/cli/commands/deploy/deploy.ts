@@ -6,7 +6,8 @@ import { QuietExit } from '../../failure.ts'
 import { get } from '../../request.ts'
 import type { Session } from '../../session.ts'
 import { readHosts, type Host } from './hosts.ts'
-import { RemoteHost, type HostState, type StartedHost } from './remote-host.ts'
+import { DeployedHost, type HostState, type StartedHost } from './deployed-host.ts'
+import { sshShell } from './shells.ts'
 import { switchVersion, UpgradeError } from './switch-version.ts'
 import { BUILD_HINT, loadTarballs, type Tarball } from './tarballs.ts'
 import { openTickets, type Tickets } from './tickets.ts'
@@ -34,7 +35,7 @@ interface Deployment {
 
 interface Target {
   readonly host: Host
-  readonly remote: RemoteHost
+  readonly remote: DeployedHost
   readonly say: (text: string) => void
   /** Resolves once the host has the new version's files. */
   readonly copied: Promise<{ readonly state: HostState; readonly tarball: Tarball }>
@@ -54,7 +55,7 @@ export async function deploy(session: Session, destinations: readonly string[], 
   const failed = ({ message }: Error): Outcome => ({ result: 'failed', error: message })
   const targets = hosts.map((host) => {
     const say = (text: string): void => output.progress(`${host.destination}: ${text}`)
-    const remote = new RemoteHost(host, { configFile: flags['sshConfig']?.toString(), signal })
+    const remote = new DeployedHost(sshShell(host.destination, { configFile: flags['sshConfig']?.toString(), signal }))
     return { host, remote, say, copied: semaphore.run(() => copyTo(remote, tarballs, say)) }
   })
   // A new protocol version splits the grid from the first restart to the last, so no copy may come between them.
@@ -86,7 +87,7 @@ function describeNode(outcome: Outcome): { readonly node: string; readonly avail
   return { node: name, availability: availability ? `${availability.kind} (${availability.reason})` : '' }
 }
 
-async function copyTo(remote: RemoteHost, tarballs: readonly Tarball[], say: Target['say']): Target['copied'] {
+async function copyTo(remote: DeployedHost, tarballs: readonly Tarball[], say: Target['say']): Target['copied'] {
   const state = await remote.inspect(tarballs)
   const tarball = tarballs.find((one) => one.platform === state.platform)
   if (!tarball) throw new Error(`there is no tarball for ${state.platform}; for Linux, ${BUILD_HINT}`)
@@ -104,7 +105,7 @@ async function deployTo({ host, remote, say, copied }: Target, deployment: Deplo
   const start = async (): Promise<Omit<StartedHost, 'sequence'>> => {
     say('starting')
     if (daemon.isOutdated) await switchVersion(remote, daemon, say)
-    const { sequence, ...started } = await remote.join(daemon, await tickets.next(daemon.isJoined))
+    const { sequence, ...started } = await remote.join(daemon, host, await tickets.next(daemon.isJoined))
     await waitUntilSeen(session, started.id, sequence)
     return started
   }

@@ -1,1 +1,5 @@
 export { deploy } from './deploy.ts'
+export { DeployedHost, type VersionSwitch, type Which } from './deployed-host.ts'
+export { restoreEnvironment } from './environment.ts'
+export { localShell } from './shells.ts'
+export { switchVersion, UpgradeError } from './switch-version.ts'

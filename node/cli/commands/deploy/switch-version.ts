@@ -1,4 +1,4 @@
-import type { RemoteDaemon, RemoteHost } from './remote-host.ts'
+import type { DeployedHost, VersionSwitch } from './deployed-host.ts'
 
 /** An upgrade that failed. `isDown` tells whether the machine is now missing from the grid. */
 export class UpgradeError extends Error {
@@ -15,8 +15,8 @@ export class UpgradeError extends Error {
  * for itself whether it can still open the data. Throws `UpgradeError` in both cases.
  */
 export async function switchVersion(
-  remote: RemoteHost,
-  daemon: RemoteDaemon,
+  remote: Pick<DeployedHost, 'restart' | 'startAgain'>,
+  daemon: VersionSwitch,
   say: (text: string) => void,
 ): Promise<void> {
   const { previous } = daemon

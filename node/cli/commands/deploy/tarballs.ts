@@ -5,10 +5,9 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { runProgram } from '../../../../lib/common/index.ts'
 import { RoostError } from '../../../../overlay/index.ts'
-import { findInstallation } from '../../../service/index.ts'
+import { findInstallation, versionIdOf } from '../../../service/index.ts'
 
 const PACK_MS = 10 * 60_000
-const ID_CHARS = 16
 export const BUILD_HINT =
   'build one in a checkout with `npm run package -- --arch amd64|arm64`, and name it with --package'
 
@@ -46,7 +45,7 @@ async function readTarball(path: string, platform: string): Promise<Tarball> {
   const bytes = await readFile(path).catch((cause: Error) => {
     throw new RoostError('FILE_UNREADABLE', `cannot read ${path}: ${cause.message}`, { cause, hint: BUILD_HINT })
   })
-  return { platform, bytes, id: createHash('sha256').update(bytes).digest('hex').slice(0, ID_CHARS) }
+  return { platform, bytes, id: versionIdOf(createHash('sha256').update(bytes).digest('hex')) }
 }
 
 async function pack(home: string, platform: string): Promise<Tarball> {

@@ -1,31 +1,20 @@
-// The steps of `roost deploy` on one machine. Each version has its own directory, so an upgrade changes no file under a
-// running daemon or job, even on machines that share a home. Scripts go to ssh's standard input, which keeps the ticket
-// off every command line and works with any login shell.
+// The steps of `roost deploy` and `roost upgrade` on one machine. Each version has its own directory, so an upgrade
+// changes no file under a running daemon or job, even on machines that share a home. Scripts go to the shell's standard
+// input, which keeps the ticket off every command line and works with any login shell.
 import { resolve } from 'node:path'
-import { runProgram } from '../../../../lib/common/index.ts'
 import { shellWord } from '../../../../overlay/index.ts'
 import type { AvailabilityReport, NodeReport, Status } from '../../../api/index.ts'
 import { restoreEnvironment } from './environment.ts'
 import type { Host } from './hosts.ts'
+import { afterMark, MARK, summarise, type Shell } from './shells.ts'
 import type { Tarball } from './tarballs.ts'
 
 const STEP_MS = 10 * 60_000
 /** Allows for eight uploads that share 1 Mbit/s. */
 const UPLOAD_MS = 3_600_000
-const SSH_FAILED = 255
-const SSH_OPTIONS = [
-  'BatchMode=yes',
-  'ConnectTimeout=30',
-  'ServerAliveInterval=15',
-  'RemoteCommand=none',
-  'ClearAllForwardings=yes',
-]
-/** Separates a script's output from whatever the login shell prints. */
-const MARK = '--- roost deploy'
-const VERSIONS = '"$HOME/.local/lib/roost-versions"'
-/** `record` lists the versions that this machine needs; see node/service/old-versions.ts. */
-const PRELUDE = `set -e; versions=${VERSIONS}; record="$versions/.used-by-$(uname -n)"; echo '${MARK}'; echo '${MARK}' >&2`
 const NO_SERVICE = 'no service: '
+
+export type Which = 'new' | 'previous'
 
 export interface HostState {
   readonly platform: string
@@ -34,10 +23,19 @@ export interface HostState {
   readonly installed: readonly string[]
 }
 
-/** What a host has before it is changed. */
-export interface RemoteDaemon {
+/** What it takes to restart a host's daemon with another version, and to go back. */
+export interface VersionSwitch {
   /** The id of the version to deploy. */
   readonly version: string
+  readonly hasService: boolean
+  /** The `roost` script of the version that ran last, as a shell word, if that is known. */
+  readonly previous: string | undefined
+  /** Shell commands that restore the daemon's variables. */
+  readonly environment: string
+}
+
+/** What a host has before it is changed. */
+export interface HostDaemon extends VersionSwitch {
   readonly isRunning: boolean
   /** The running daemon's node. */
   readonly id: string | undefined
@@ -47,11 +45,6 @@ export interface RemoteDaemon {
   readonly isOutdated: boolean
   /** Whether the daemon is running, and reaches none of the other nodes. */
   readonly isCutOff: boolean
-  readonly hasService: boolean
-  /** The `roost` script of the version that ran last, if that is known. */
-  readonly previous: string | undefined
-  /** Shell commands that restore the daemon's variables. */
-  readonly environment: string
 }
 
 export interface StartedHost {
@@ -64,20 +57,17 @@ export interface StartedHost {
   readonly warnings: readonly string[]
 }
 
-export interface SshOptions {
-  readonly configFile: string | undefined
-  readonly signal: AbortSignal
-}
-
-export class RemoteHost {
+export class DeployedHost {
   /** Whether `inspect` has left its record on the host. */
   isInspected = false
-  readonly #host: Host
-  readonly #options: SshOptions
+  readonly #shell: Shell
+  /** Sets `prefix` and `versions`. */
+  readonly #paths: string
 
-  constructor(host: Host, options: SshOptions) {
-    this.#host = host
-    this.#options = options
+  /** Versions go into `lib/roost-versions` in `prefix`, and the command into its `bin`. Default: `~/.local`. */
+  constructor(shell: Shell, prefix?: string) {
+    this.#shell = shell
+    this.#paths = `prefix=${prefix === undefined ? '"$HOME/.local"' : shellWord(prefix)}; versions="$prefix/lib/roost-versions"`
   }
 
   /** Describes the host, and keeps the machines that share its home from deleting the tarballs' versions meanwhile. */
@@ -94,16 +84,16 @@ export class RemoteHost {
   /** Unpacks a tarball. It becomes visible only if it is complete and runs here. */
   async install({ id, bytes }: Tarball): Promise<void> {
     const steps = [
-      `set -e; mkdir -p ${VERSIONS}; cd ${VERSIONS}; new=$(mktemp -d .new-XXXXXX); trap "rm -rf $new" EXIT`,
+      `set -e; ${this.#paths}; mkdir -p "$versions"; cd "$versions"; new=$(mktemp -d .new-XXXXXX); trap "rm -rf $new" EXIT`,
       'tar -xzf - --no-same-owner --strip-components=1 -C $new; chmod 755 $new',
       '[ -e $new/roost ] || ln -s lib/roost/roost $new/roost; $new/roost --version',
       `mv -T $new ${id} || [ -d ${id} ]`,
     ]
-    await this.#ssh(`sh -c '${steps.join('; ')}'`, bytes, UPLOAD_MS)
+    await this.#shell(`sh -c ${shellWord(steps.join('; '))}`, bytes, UPLOAD_MS)
   }
 
   /** Asks an installed version about the host's daemon. Throws if only root can upgrade that. */
-  async findDaemon({ id: version }: Tarball, { current }: HostState, fingerprint: string): Promise<RemoteDaemon> {
+  async findDaemon({ id: version }: Tarball, { current }: HostState, fingerprint: string): Promise<HostDaemon> {
     const [uid = '', serviceText, statusText] = await this.#runSections(
       'id -u',
       `${programOf(version)} --json service status 2>/dev/null || true`,
@@ -149,27 +139,38 @@ export class RemoteHost {
   }
 
   /** Stops any daemon, and starts one of the given version. The new version becomes the host's once it has started. */
-  async restart(daemon: RemoteDaemon, which: 'new' | 'previous'): Promise<void> {
-    const { version, previous = '' } = daemon
-    const stop = (program: string): string =>
-      `if run ${program} status >/dev/null 2>&1; then run ${program} down >/dev/null; fi`
-    const program = which === 'new' ? programOf(version) : previous
+  async restart(daemon: VersionSwitch, which: Which): Promise<void> {
+    const program = programFor(daemon, which)
     await this.#runScript(`${runnerFor(daemon)}
-      ${stop(program)}
+      if run ${program} status >/dev/null 2>&1; then run ${program} down >/dev/null; fi
       ${startWith(program, daemon)}
-      ${which === 'new' ? adopt(version) : ''}`)
+      ${which === 'new' ? adopt(daemon.version) : ''}`)
+  }
+
+  /** Starts a daemon of the given version, where none is running. */
+  async start(daemon: VersionSwitch, which: Which): Promise<void> {
+    await this.#runScript(`${runnerFor(daemon)}\n${startWith(programFor(daemon, which), daemon)}`)
+  }
+
+  /** Makes the service, if there is one, run the given version from its next start on. */
+  async pointService(daemon: VersionSwitch, which: Which): Promise<void> {
+    await this.#runScript(`${runnerFor(daemon)}\n${pointService(programFor(daemon, which), daemon)}`)
+  }
+
+  /** Makes the new version the host's. */
+  async adopt({ version }: VersionSwitch): Promise<void> {
+    await this.#runScript(adopt(version))
   }
 
   /** Starts the new version unless a daemon is running. */
-  async startAgain(daemon: RemoteDaemon): Promise<void> {
+  async startAgain(daemon: VersionSwitch): Promise<void> {
     const program = programOf(daemon.version)
     await this.#runScript(`${runnerFor(daemon)}
       if ! run ${program} status >/dev/null 2>&1; then ${adopt(daemon.version)}; ${startWith(program, daemon)}; fi`)
   }
 
   /** Joins the grid, or applies the host's settings again, and installs a service if it can. */
-  async join(daemon: RemoteDaemon, ticket: string | undefined): Promise<StartedHost> {
-    const { labels, joinArgs } = this.#host
+  async join(daemon: HostDaemon, { labels, joinArgs }: Host, ticket: string | undefined): Promise<StartedHost> {
     const roost = `run ${programOf(daemon.version)}`
     const start =
       ticket === undefined ? `${roost} up --detach` : `export ROOST_TICKET=${shellWord(ticket)}; ${roost} join`
@@ -209,20 +210,9 @@ export class RemoteHost {
   }
 
   async #runScript(script: string): Promise<string> {
-    return afterMark(await this.#ssh('sh -s', `{ ${PRELUDE}\n${script}\n} </dev/null\n`, STEP_MS))
-  }
-
-  async #ssh(command: string, input: string | Uint8Array, timeoutMs: number): Promise<string> {
-    const { configFile, signal } = this.#options
-    const { destination } = this.#host
-    const options = ['-T', ...(configFile ? ['-F', configFile] : []), ...SSH_OPTIONS.map((option) => `-o${option}`)]
-    const args = [...options, '--', destination, command]
-    const { failure, status, stdout, stderr } = await runProgram('ssh', args, { input, timeoutMs, signal })
-    if (!failure) return stdout
-    const reason = (status !== undefined && summarise(afterMark(stderr))) || `ssh ${failure}`
-    throw new Error(
-      status === SSH_FAILED ? `${reason}; \`ssh ${destination} true\` must work without a prompt` : reason,
-    )
+    // `record` lists the versions that this machine needs; see node/service/old-versions.ts.
+    const prelude = `set -e; ${this.#paths}; record="$versions/.used-by-$(uname -n)"; echo '${MARK}'; echo '${MARK}' >&2`
+    return afterMark(await this.#shell('sh -s', `{ ${prelude}\n${script}\n} </dev/null\n`, STEP_MS))
   }
 }
 
@@ -230,20 +220,27 @@ function programOf(version: string): string {
   return `"$versions"/${shellWord(version)}/roost`
 }
 
+function programFor({ version, previous = '' }: VersionSwitch, which: Which): string {
+  return which === 'new' ? programOf(version) : previous
+}
+
 /** Defines `run PROGRAM ARGUMENTS`, which runs a roost command with the daemon's variables and JSON output. */
-function runnerFor({ environment }: RemoteDaemon): string {
+function runnerFor({ environment }: VersionSwitch): string {
   return `run() (\n${environment}\nprogram=$1; shift; exec "$program" --json "$@"\n)`
 }
 
 /** A service must name the version first, because `up` starts the daemon through it. */
-function startWith(program: string, { hasService }: RemoteDaemon): string {
-  const install = hasService ? `run ${program} service install --no-start >/dev/null; ` : ''
-  return `${install}run ${program} up --detach >/dev/null`
+function startWith(program: string, daemon: VersionSwitch): string {
+  return `${pointService(program, daemon)}; run ${program} up --detach >/dev/null`
+}
+
+function pointService(program: string, { hasService }: VersionSwitch): string {
+  return hasService ? `run ${program} service install --no-start >/dev/null` : ':'
 }
 
 /** Makes a version the one that the `roost` command runs, and the first in the record. */
 function adopt(version: string): string {
-  return `mkdir -p "$HOME/.local/bin"; ln -sfn ${programOf(version)} "$HOME/.local/bin/roost"
+  return `mkdir -p "$prefix/bin"; ln -sfn ${programOf(version)} "$prefix/bin/roost"
     { echo ${version}; grep -sv -e '^${version}$' -e '^# ${version} ' "$record" || true; } >"$versions/.new-record-$(uname -n)"
     mv -f "$versions/.new-record-$(uname -n)" "$record"`
 }
@@ -260,20 +257,4 @@ function warningsIn(notes: string): string[] {
   const last = notes.trim().split('\n').at(-1) ?? ''
   const { warnings = [last] } = (last.startsWith('{') && parseReply<{ warnings?: string[] }>(last)) || {}
   return warnings.map((text) => text.replace(/^warning: /, '')).filter(Boolean)
-}
-
-function afterMark(text: string): string {
-  const start = text.indexOf(`${MARK}\n`)
-  return start === -1 ? text : text.slice(start + MARK.length + 1)
-}
-
-/** Turns the end of a program's stderr, or roost's JSON error, into one line. */
-function summarise(stderr: string): string {
-  const lines = stderr.trim().split(/\s*\n/)
-  try {
-    const { message, hint } = JSON.parse(lines.at(-1) ?? '') as { message: string; hint: string }
-    return `${message}; ${hint}`
-  } catch {
-    return lines.slice(-3).join('; ')
-  }
 }
