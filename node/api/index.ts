@@ -92,6 +92,9 @@ export {
   type TicketReport,
   type TunnelEvent,
   type TunnelLine,
+  type UpgradeCheck,
+  type UpgradeReport,
+  type UpgradeSurface,
   type VoSurface,
 } from './routes/index.ts'
 export { matchRoute } from './access.ts'

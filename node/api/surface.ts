@@ -24,6 +24,7 @@ import {
   sessionRoutes,
   surfaceRoutes,
   tokenRoutes,
+  upgradeRoutes,
   voRoutes,
   type ApplicationSurface,
   type AuditSurface,
@@ -36,6 +37,7 @@ import {
   type QuotaSurface,
   type RecoverySurface,
   type TokenSurface,
+  type UpgradeSurface,
   type VoSurface,
 } from './routes/index.ts'
 import { errorResponse, routeNotFound } from './error-response.ts'
@@ -64,6 +66,7 @@ export interface SurfaceDependencies {
   readonly applications: ApplicationSurface
   readonly webConsole: ConsoleSurface
   readonly tokens: TokenSurface
+  readonly upgrades: UpgradeSurface
   readonly plugins: PluginRoutes
   readonly metrics: { render(): Promise<{ contentType: string; text: string }> }
   readonly version: string
@@ -91,6 +94,7 @@ export function createSurface({
   audit,
   webConsole,
   tokens,
+  upgrades,
   plugins,
   metrics,
   version,
@@ -109,6 +113,7 @@ export function createSurface({
   described.route('/', auditRoutes(audit))
   described.route('/', consoleRoutes(webConsole))
   described.route('/', tokenRoutes(tokens))
+  described.route('/', upgradeRoutes(upgrades))
   const app = new Hono<RouteBindings>()
   app.onError((error) => errorResponse(error, log))
   app.notFound((context) => errorResponse(unknownRoute(context.env.caller, context.req.method, context.req.path), log))

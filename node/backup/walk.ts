@@ -23,7 +23,7 @@ import { isLevelDirectory, snapshotLevel, snapshotSqlite, type PinnedFile } from
 /** Logs, caches, temporary files and leftovers, which a node does not need. */
 const SKIPPED = [
   /^data\/(?:daemon\.(?:log.*|pid)|api\.(?:token|log)|(?:launch|last-backup)\.json|groups\.damaged-.*|lost\+found)$/,
-  /^data\/roost\.sock\.version$/,
+  /^data\/(?:roost\.sock\.version|upgrade|trial\.json)$/,
   // Recovered files can be huge and sparse, and hold the plaintext of encrypted volumes.
   /^data\/recovered$/,
   // A restore would bring back revoked tokens.
@@ -56,6 +56,12 @@ export function declaredPaths(
   select: (data: DataLayout) => string | readonly string[] | undefined,
 ): string[] {
   return plugins.flatMap(({ name, data = {} }) => [select(data) ?? []].flat().map((path) => `plugins/${name}/${path}`))
+}
+
+/** Returns whether a plugin keeps the file at `path` out of backups. `name` is its name there. */
+export function isSkippedByPlugin(plugins: readonly Plugin[], name: string, path: string): boolean {
+  const [, plugin, inside = ''] = IN_PLUGIN.exec(name) ?? []
+  return plugins.find((one) => one.name === plugin)?.data?.isSkipped?.(inside, path) === true
 }
 
 /** Lists what a backup holds, while the daemon may be changing it. */
@@ -111,8 +117,7 @@ export class Walk {
     const { dataDir, userDir, scratch, hasFiles, plugins } = this.#options
     if ([dataDir, userDir, scratch].includes(path) || SKIPPED.some((one) => one.test(name))) return true
     if (!hasFiles && this.#stores.includes(name)) return true
-    const [, plugin, inside = ''] = IN_PLUGIN.exec(name) ?? []
-    return plugins.find((one) => one.name === plugin)?.data?.isSkipped?.(inside, path) === true
+    return isSkippedByPlugin(plugins, name, path)
   }
 
   *#children(directory: string, prefix: string): Generator<Entry> {

@@ -10,7 +10,7 @@ const GROUPS: Readonly<Record<string, { readonly daily: readonly string[]; reado
   'Files and machines:': { daily: ['fs', 'nodes', 'find', 'top', 'node', 'ui'], rest: ['fleet'] },
   'Setup:': {
     daily: ['up', 'down', 'invite', 'join', 'status', 'doctor'],
-    rest: ['leave', 'deploy', 'recover', 'service', 'uninstall', 'context', 'vo'],
+    rest: ['leave', 'deploy', 'upgrade', 'recover', 'service', 'uninstall', 'context', 'vo'],
   },
   'Monitoring:': { daily: [], rest: ['metrics', 'usage', 'history', 'sql', 'alerts'] },
   'Services:': { daily: [], rest: ['app', 'space', 'serve'] },

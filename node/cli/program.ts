@@ -191,6 +191,25 @@ export function createProgram(session: Session): Command {
     .option('--label <name=value>', 'a label for all the machines (repeatable)', collect)
     .addOption(availabilityOption())
     .action(lazily(actions.deploy))
+  const upgrade = program
+    .command('upgrade')
+    .description('install the build that an admin offers, and go back if it does not start')
+    .addHelpText('after', examples('upgrade', 'upgrade --dry-run', 'upgrade --prefix ~/.local'))
+    .option('--prefix <dir>', 'install into lib/ and bin/ there (default: where the daemon is installed)')
+    .option('--dry-run', 'only show the offer')
+    .option('-y, --yes', 'do not ask')
+    .action(lazily(actions.upgrade))
+  upgrade
+    .command('offer')
+    .description("as an admin, offer a build to the machines' owners")
+    .addHelpText('after', examples('upgrade offer roost-*.tar.gz roost_*.deb'))
+    .argument('<packages...>', 'the tarballs and Debian packages of one build')
+    .action(lazily(actions.offerBuild))
+  upgrade
+    .command('withdraw')
+    .description('as an admin, withdraw the offer')
+    .addHelpText('after', examples('upgrade withdraw'))
+    .action(lazily(actions.withdrawOffer))
   program
     .command('leave')
     .description("move this machine's data and jobs to others, and leave the grid")

@@ -40,8 +40,15 @@ export function startDaemon(options: DaemonOptions, dependencies: DaemonDependen
     const discovering = await findNeighbours(described, cleanups)
     const serving = await startServices(discovering, cleanups)
     const hosting = await hostPlugins(serving, cleanups)
+    hosting.trial.requirePlugins(hosting.plugins)
     const parts = await startAdministration(hosting, cleanups)
     const api = await openApi(parts, cleanups)
+    if (parts.trial.isOn) {
+      await parts.trial.pass()
+      parts.maintenance.isOnTrial = false
+      parts.announce()
+    }
+    cleanups.defer(parts.upgrades.start())
     cleanups.defer(startIdleGc(dependencies.log))
     return runningDaemon(parts, api, cleanups)
   })

@@ -12,6 +12,7 @@ import type { DaemonOptions } from './options.ts'
 import { AddressBook, RosterLink } from './membership/index.ts'
 import { mergeLabelChanges } from './self-description.ts'
 import { NodeStateStore } from './state-store.ts'
+import type { Trial } from './trial.ts'
 
 /** The credentials and network of a node that is a grid member. */
 export interface JoinedGrid {
@@ -35,13 +36,14 @@ export async function enterGrid(
     data: DataDirectory
     nodeKey: Key
     identity: IdentityGuard
+    trial: Pick<Trial, 'isOn' | 'passed'>
     runtime: Runtime
     log: Log
     peerName: (peer: PeerId) => string
     onRefused: (action: string, peer: PeerId, error: unknown) => void
   },
 ): Promise<JoinedGrid> {
-  const { data, nodeKey, runtime, log, peerName } = parts
+  const { data, nodeKey, runtime, log, peerName, trial } = parts
   const linked = Promise.withResolvers<RosterLink>()
   const dependencies: VoDependencies = {
     data,
@@ -55,6 +57,10 @@ export async function enterGrid(
     if (vo === undefined) throw new RoostError('NOT_ADMITTED', 'this node has not joined a grid yet')
     return vo
   }
+  const serving = (): Vo['admission'] => {
+    if (trial.isOn) throw new RoostError('BUSY', 'this node is being upgraded')
+    return entered().admission
+  }
   const refuse =
     (action: string, peer: PeerId) =>
     (error: unknown): never => {
@@ -65,17 +71,16 @@ export async function enterGrid(
     present: () => vo?.admission.present(),
     check: async (peer, presented, pull) => {
       entered()
+      await trial.passed
       migration?.noteCaller(peer, presented)
       return (await linked.promise).check(peer, presented, pull).catch(refuse('node.connect', peer))
     },
     catchUp: (peer, pull) => entered().admission.catchUp(peer, pull),
     onFailed: (error) => void linked.promise.then((link) => link.noteRefusal(error)),
-    answerPull: (peer, request) => entered().admission.answerPull(peer, request),
+    answerPull: (peer, request) => serving().answerPull(peer, request),
     join: (peer, request) => {
       const reply =
-        migration && isEnrolmentRequest(request)
-          ? migration.answer(peer, request)
-          : entered().admission.join(peer, request)
+        migration && isEnrolmentRequest(request) ? migration.answer(peer, request) : serving().join(peer, request)
       return reply.catch(refuse(isLoginRequest(request) ? 'vo.login' : 'vo.join', peer))
     },
   }

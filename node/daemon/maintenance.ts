@@ -11,6 +11,7 @@ const RETIREMENT: MaintenanceWindow = {
   movesOut: true,
 }
 const SUSPEND: MaintenanceWindow = { fromMs: 0, reason: 'going to sleep' }
+const TRIAL: MaintenanceWindow = { fromMs: 0, reason: 'being upgraded' }
 
 type Store = Pick<NodeStateStore, 'maintenance' | 'saveMaintenance' | 'drains' | 'saveDrains'>
 
@@ -20,6 +21,8 @@ export class MaintenancePlan implements Maintenance {
   isRetiring = false
   /** Whether the machine is about to sleep. */
   isSuspending = false
+  /** Whether the daemon is a new version that has not finished starting. */
+  isOnTrial = false
   /** Why admins have stopped placements, by node. `ownCordon` is this node's entry, which drains it. */
   cordons: ReadonlyMap<string, string> = new Map()
   ownCordon: string | undefined
@@ -45,6 +48,7 @@ export class MaintenancePlan implements Maintenance {
     return [
       ...(this.isRetiring ? [RETIREMENT] : []),
       ...(this.isSuspending ? [SUSPEND] : []),
+      ...(this.isOnTrial ? [TRIAL] : []),
       ...this.#planned(),
       ...drains,
     ]

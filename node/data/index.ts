@@ -1,7 +1,23 @@
 export { DURABLE, isAlive, openDataDirectory, PID_FILE } from './data-directory.ts'
 export type { DataDirectory, Store } from './data-directory.ts'
-export { CLIENT_MARKER, GUEST_FILE, LOG_NAME, SCOPED_TOKENS_NAME, SOCKET_NAME, TOKEN_NAME } from './names.ts'
-export { cloneError, readMarker, requireComplete, requireStartable, writeMarker, type Marker } from './markers.ts'
+export {
+  CLIENT_MARKER,
+  GUEST_FILE,
+  LOG_NAME,
+  SCOPED_TOKENS_NAME,
+  SOCKET_NAME,
+  TOKEN_NAME,
+  UPGRADE_DIRECTORY,
+} from './names.ts'
+export {
+  cloneError,
+  readMarker,
+  removeMarker,
+  requireComplete,
+  requireStartable,
+  writeMarker,
+  type Marker,
+} from './markers.ts'
 export { mapDiskError } from '../../lib/common/disk/index.ts'
 export { markGridState, switchGridState } from './grid-state.ts'
 export { openLevel, SMALL_MEMORY } from './open-database.ts'

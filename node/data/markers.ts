@@ -30,6 +30,8 @@ const MARKERS = {
     unconfirmed: shape.optional(names),
     served: shape.optional(names),
   }),
+  /** The next daemon starts on trial, with these plugins. One release writes this for the next, so it is frozen. */
+  'trial.json': shape.record({ plugins: names }),
   'last-backup.json': shape.record({ atMs, file: shape.text(4_096) }),
 }
 
@@ -50,6 +52,10 @@ export function readMarker<Of extends Name>(dataDir: string, name: Of): Marker<O
 
 export function writeMarker<Of extends Name>(dataDir: string, name: Of, value: Marker<Of>): Promise<void> {
   return markerFile(dataDir, name).write(value)
+}
+
+export function removeMarker(dataDir: string, name: Name): Promise<void> {
+  return markerFile(dataDir, name).remove()
 }
 
 function markerFile<Of extends Name>(dataDir: string, name: Of): StateFile<Marker<Of>> {

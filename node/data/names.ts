@@ -12,3 +12,5 @@ export const LOG_NAME = 'daemon.log'
 export const CLIENT_MARKER = 'vo/client'
 /** Names the shared daemon that a user without a daemon of their own has chosen. */
 export const GUEST_FILE = 'shared-daemon.json'
+/** Holds the build that an admin offers, and the state of `roost upgrade`. */
+export const UPGRADE_DIRECTORY = 'upgrade'

@@ -62,6 +62,8 @@ import {
   PeerVersions,
   JoinServer,
   PeerScorer,
+  UPGRADE_PROTOCOL,
+  UpgradeStreams,
 } from './admission/index.ts'
 import {
   BulkSockets,
@@ -92,6 +94,8 @@ const BURST_MS = 1_000
 const JOIN_STREAMS_COUNT_MAX = 2
 /** The maximum number of roster pulls per connection: one in use, and earlier ones that are still closing. */
 const PULL_STREAMS_COUNT_MAX = 4
+/** The maximum number of upgrade streams per connection: a few comparisons, and a download of each package. */
+const UPGRADE_STREAMS_COUNT_MAX = 16
 
 /**
  * Creates and starts the network. Rejects with `PORT_TAKEN`, `ADDRESS_UNAVAILABLE` or `STORE_FAILED`, and leaves
@@ -165,6 +169,7 @@ class Libp2pNetwork implements Network {
   readonly #scorer: PeerScorer
   readonly #counters: Counters
   readonly otherVersions: PeerVersions
+  readonly upgrades: UpgradeStreams
   readonly #dialer: Dialer
   readonly #driver: Driver
   readonly #directory: DhtDirectory
@@ -221,6 +226,7 @@ class Libp2pNetwork implements Network {
       isNear: (host) => subnets.isNear(host),
       nowMs: () => runtime.nowMs,
     })
+    this.upgrades = new UpgradeStreams(gate, (peer) => this.#dialer.reach(peer, versions.of(peer) !== undefined))
     this.#driver = new Driver({
       peerName,
       runtime,
@@ -367,6 +373,11 @@ class Libp2pNetwork implements Network {
       ROSTER_PULL_PROTOCOL,
       (stream, connection) => void answerPull(stream, connection, admission),
       streams(PULL_STREAMS_COUNT_MAX),
+    )
+    await libp2p.handle(
+      UPGRADE_PROTOCOL,
+      (stream, connection) => void this.upgrades.answer(stream, connection),
+      streams(UPGRADE_STREAMS_COUNT_MAX),
     )
     await libp2p.handle(
       GRID_PROTOCOL,

@@ -119,6 +119,7 @@ export const PROTOCOLS_WITHOUT_WIRE: Readonly<Record<string, string>> = {
   '/roost/admission/2': 'admission-1',
   '/roost/join/2': 'join-1-request, join-1-reply, login-claim',
   '/roost/roster-pull/1': 'the pull and page of roster-1',
+  '/roost/upgrade/1': 'records of plain fields; test/node/daemon/wire.e2e.test.ts sends it malformed input',
   '/roost/tunnel/1': 'tunnel-1; the rest of the stream is opaque',
   '/roost/forward/1': 'forward-1; the rest of the stream is a libp2p connection',
   '/roost/direct/1': 'two records of plain fields; test/node/daemon/wire.e2e.test.ts sends it malformed input',

@@ -13,7 +13,7 @@ export function requireAdmin(trust: Trust, signed: SignedStatement, action: stri
       ? trust.checkLasting(signed, action)
       : trust.check(signed, action, { fresh: age === 'fresh' })
   if (trust.members?.get(member.id)?.role !== 'admin')
-    throw new RoostError('DENIED', `${member.name} is not an admin, and so cannot manage the fleet`, {
+    throw new RoostError('DENIED', `${member.name} is not an admin, and so cannot manage other machines`, {
       hint: '`roost vo members` lists the admins',
     })
   const key = signed.login ?? signed.signer

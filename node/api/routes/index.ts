@@ -123,3 +123,4 @@ export {
   type RetirementReport,
 } from './recovery-routes.ts'
 export { tokenRoutes, tokenSchema, type ApiToken, type TokenRequest, type TokenSurface } from './token-routes.ts'
+export { upgradeRoutes, type UpgradeCheck, type UpgradeReport, type UpgradeSurface } from './upgrade-routes.ts'

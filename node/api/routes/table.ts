@@ -19,6 +19,7 @@ import { routes as recovery } from './recovery-routes.ts'
 import { routes as search } from './search-routes.ts'
 import { routes as session } from './session-routes.ts'
 import { routes as token } from './token-routes.ts'
+import { routes as upgrade } from './upgrade-routes.ts'
 import { routes as vo } from './vo-routes.ts'
 
 /** The routes that `createSurface` answers itself. */
@@ -60,5 +61,6 @@ export const CORE_ROUTES: RouteTable = routeTable(
   search,
   session,
   token,
+  upgrade,
   vo,
 )

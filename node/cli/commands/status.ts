@@ -1,6 +1,13 @@
 import { listRecovered } from '../../../lib/common/disk/index.ts'
 import { durationText, printableLine, timeText } from '../../../lib/terminal/index.ts'
-import type { AvailabilityReport, MergesReport, NodeReport, SessionsReport, Status } from '../../api/index.ts'
+import type {
+  AvailabilityReport,
+  MergesReport,
+  NodeReport,
+  SessionsReport,
+  Status,
+  UpgradeReport,
+} from '../../api/index.ts'
 import { versionMismatch } from '../../client/index.ts'
 import { chosenDaemonIn, LOG_NAME } from '../../data/index.ts'
 import type { LendingReport } from '../../lending/index.ts'
@@ -27,8 +34,11 @@ export async function status(session: Session): Promise<void> {
   const report = await withAllCells(session, reply)
   const recovered = listRecovered([session.stateDir, report.dataDir])
   const merges = (await tryGet<MergesReport>(session, '/node/set-aside/merges'))?.merges ?? []
+  const upgrade = await tryGet<UpgradeReport>(session, '/upgrade')
+  const offer = upgrade?.state === 'available' ? upgrade.offer : undefined
   output.document({
     ...report,
+    ...(offer && { upgrade: offer }),
     ...(recovered.length > 0 && { recovered }),
     ...(merges.length > 0 && { merges }),
   })
@@ -72,6 +82,10 @@ export async function status(session: Session): Promise<void> {
   output.line(
     `daemon   ${report.version}${report.commit ? ` (commit ${report.commit})` : ''}, process ${report.pid}, up for ${durationText(Date.now() - report.startedAtMs)}`,
   )
+  if (offer)
+    output.line(
+      `upgrade  ${printableLine(offer.by.name)} offers ${offer.version}; run \`${commandPrefix(session.globals)} upgrade\``,
+    )
   output.line(`data     ${report.dataDir}`)
   output.line(`log      ${report.dataDir}/${LOG_NAME}`)
   for (const plugin of report.plugins)

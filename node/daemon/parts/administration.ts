@@ -1,4 +1,6 @@
+import { realpathSync, statSync } from 'node:fs'
 import type { Workload } from '../../../overlay/contract/index.ts'
+import { UpgradeOffers } from '../../upgrade/index.ts'
 import { DaemonSessions, Enrolment, SharedListener } from '../accounts/index.ts'
 import { Intake } from '../intake.ts'
 import { DaemonMembership } from '../membership/index.ts'
@@ -14,6 +16,7 @@ export interface Administered extends Hosting {
   readonly reconnection: Reconnection
   readonly membership: DaemonMembership
   readonly recovery: ReturnType<typeof lazyRecovery>
+  readonly upgrades: UpgradeOffers
 }
 
 /** Starts what handles comings and goings: logins, membership, reconnection, recovery and this node's own departure. */
@@ -63,5 +66,20 @@ export async function startAdministration(earlier: Hosting, cleanups: AsyncDispo
     membership,
     workload,
   })
-  return { ...earlier, departure, intake, guests, reconnection, membership, recovery }
+  return { ...earlier, departure, intake, guests, reconnection, membership, recovery, upgrades: openOffers(earlier) }
+}
+
+function openOffers({ options, dependencies, log, data, isClient, vo, network, ...parts }: Hosting): UpgradeOffers {
+  const { version, commit } = dependencies
+  const entry = realpathSync(process.argv[1] ?? process.execPath)
+  return new UpgradeOffers({
+    dataDir: data.path,
+    running: { version, commit, entry, installedAtMs: statSync(entry).ctimeMs },
+    vo,
+    network,
+    contacts: () => [...parts.contacts, ...parts.addressBook.contacts].map(({ peer }) => peer),
+    // A disk limit does not count the packages.
+    keepsCopies: () => !isClient && !options.ephemeral && parts.lending.limits.diskBytes === undefined,
+    log,
+  })
 }

@@ -31,7 +31,9 @@ export async function openApi(parts: Administered, cleanups: AsyncDisposableStac
   void identity.evicted.then(() => dependencies.onStop('shutdown'))
   const webConsole = new DaemonConsole({ ...dependencies, options, self: network.self, vo })
   const tokens = new ApiTokens(data.file(SCOPED_TOKENS_NAME))
-  const surface = audited(routesOf(parts, { core, tokens, webConsole }), audit)
+  const routes = audited(routesOf(parts, { core, tokens, webConsole }), audit)
+  const { trial } = parts
+  const surface: Surface = (...given) => (trial.isOn ? trial.passed.then(() => routes(...given)) : routes(...given))
   parts.provideSurface(surface)
   const exposed = client
     ? clientSurface(surface, { discovery: client, plugins, builtInPlugins: dependencies.builtInPlugins, log })
@@ -78,6 +80,7 @@ function routesOf(
       openTunnel: (name, tunnelOptions) => tunnels.open(name, tunnelOptions),
     },
     webConsole,
+    upgrades: parts.upgrades,
     plugins,
     metrics,
     version: dependencies.version,

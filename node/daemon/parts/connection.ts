@@ -20,6 +20,7 @@ import { declareMode } from '../membership/index.ts'
 import { prepareEphemeralStart, requireLendingOnly } from '../ephemeral-start.ts'
 import type { DaemonOptions } from '../options.ts'
 import { configureLog } from '../reload.ts'
+import { Trial } from '../trial.ts'
 import type { DaemonDependencies } from './dependencies.ts'
 
 /** A client opens no port for peers, and has nothing to advertise. */
@@ -38,6 +39,7 @@ export interface Connected extends JoinedGrid {
   readonly nodeKey: Key
   readonly runtime: Runtime
   readonly identity: IdentityGuard
+  readonly trial: Trial
   readonly observers: NetworkObservers
 }
 
@@ -58,6 +60,7 @@ export async function connect(
   requireStartable(given.dataDir)
   const data = await openDataDirectory(given.dataDir)
   cleanups.defer(() => data.close())
+  const trial = new Trial(data.path)
   await migrateDataDirectory(data.path)
   // An earlier release may have been interrupted in a restore.
   requireStartable(data.path)
@@ -74,6 +77,7 @@ export async function connect(
     data,
     nodeKey,
     identity,
+    trial,
     runtime,
     log,
     peerName: (peer) => observers.discovery?.get(peer)?.name ?? peer,
@@ -109,6 +113,7 @@ export async function connect(
     nodeKey,
     runtime,
     identity,
+    trial,
     observers,
   }
 }

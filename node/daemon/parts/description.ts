@@ -26,6 +26,7 @@ export async function describeNode(earlier: Connected, cleanups: AsyncDisposable
   const policy = new GridPolicy({ vo, network, log })
   const maintenance = new MaintenancePlan(stateStore, runtime)
   await maintenance.load()
+  maintenance.isOnTrial = earlier.trial.isOn
   const lending = await MachineLending.open(
     { path: data.file('offer.json'), runtime, log, owner: () => vo.trust.user },
     options.offer,

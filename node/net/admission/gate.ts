@@ -11,8 +11,8 @@ import { abortConnection, SETUP_TIMEOUT_MS, type Admission, type Admitted, type 
 
 /**
  * The connection gate restricts protocols to grid members. The exceptions are admission with its roster pull, join,
- * identify and ping (the last two reveal nothing that a connection does not), and relaying for peers that want to join
- * (`JoinRelay`).
+ * upgrade offers, identify and ping (the last two reveal nothing that a connection does not), and relaying for peers
+ * that want to join (`JoinRelay`).
  *
  * It applies in both directions. An inbound stream on an unadmitted connection is aborted before its handler sees it.
  * libp2p's services (kad-dht, gossipsub) get a registrar that reports only admitted peers, and a connection manager
@@ -42,6 +42,8 @@ type ConnectionManager = KadDHTComponents['connectionManager']
 interface Entry {
   readonly connection: Connection
   readonly openedMs: number
+  /** When `keep` was last called. */
+  keptMs?: number
   admitted: Admitted | undefined
   /** Resolves when the connection is admitted, and rejects once it cannot be. */
   readonly outcome: PromiseWithResolvers<void>
@@ -202,6 +204,27 @@ export class Gate {
         if (connection.direction === 'outbound' && this.isRefused(connection))
           this.#abandon(connection, new RoostError('NOT_ADMITTED', 'join finished'))
     }
+  }
+
+  /**
+   * Keeps a connection open for another `UNADMITTED_MS`, although it is not admitted. It is for a node of the grid that
+   * has another protocol version, and is in the middle of an upgrade request.
+   */
+  keep(connection: Connection): void {
+    const entry = this.#entry(connection)
+    entry.keptMs = performance.now()
+    // Dials must not wait for an admission that will never start.
+    if (!entry.isAsked) this.#settle(entry, new RoostError('NOT_ADMITTED', 'the connection is only for upgrades'))
+  }
+
+  /** Returns a connection that `keep` is holding open, in whichever direction. */
+  keptTo(peer: PeerId): Connection | undefined {
+    return [...this.#entries.values()].findLast(
+      ({ connection, keptMs = -Infinity }) =>
+        performance.now() - keptMs < UNADMITTED_MS / 2 &&
+        connection.status === 'open' &&
+        connection.remotePeer.toString() === peer,
+    )?.connection
   }
 
   /**
@@ -375,9 +398,10 @@ export class Gate {
     else entry.outcome.reject(error)
   }
 
-  /** Closes a rejected outbound connection, unless a join may be using it. In that case it is closed later. */
+  /** Closes a rejected outbound connection, unless it is kept or a join may be using it. It is then closed later. */
   #abandon(connection: Connection, reason: RoostError): void {
-    if (this.#joinsOpenCount === 0) abortConnection(connection, reason)
+    const isKept = this.#entries.get(connection)?.keptMs !== undefined
+    if (this.#joinsOpenCount === 0 && !isKept) abortConnection(connection, reason)
   }
 
   #notify<Event>(listeners: ReadonlySet<(event: Event) => void>, event: Event): void {
@@ -419,11 +443,11 @@ export class Gate {
   }
 
   #closeExpired(): void {
-    for (const { connection, admitted, openedMs } of this.#entries.values()) {
+    for (const { connection, admitted, openedMs, keptMs = openedMs } of this.#entries.values()) {
       if (connection.status !== 'open') {
         this.#closed(connection)
       } else if (admitted === undefined) {
-        if (performance.now() - openedMs > UNADMITTED_MS)
+        if (performance.now() - keptMs > UNADMITTED_MS)
           abortConnection(connection, new RoostError('NOT_ADMITTED', 'admission timed out'))
       } else if (Date.now() >= admitted.untilMs) {
         this.#counters.add('gate_expired_connections')

@@ -14,7 +14,9 @@ export const PROTOCOL_ACCESS: Readonly<Record<string, ProtocolAccess>> = {
   // These check the credentials that they carry.
   [ADMISSION_PROTOCOL]: 'anyone',
   [JOIN_PROTOCOL]: 'anyone',
+  // These check the peer against the roster.
   '/roost/roster-pull/1': 'anyone',
+  '/roost/upgrade/1': 'anyone',
   // See `JoinRelay` for the limits on outsiders.
   '/libp2p/circuit/relay/0.2.0/hop': 'anyone',
 

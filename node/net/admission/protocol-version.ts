@@ -25,6 +25,7 @@ export class PeerVersions {
   readonly #log: Log
   readonly #others = new BoundedMap<PeerId, { readonly version: number; readonly untilMs: number }>(PEERS_COUNT_MAX)
   readonly #identified = new WeakMap<Connection, PromiseWithResolvers<number | undefined>>()
+  readonly #listeners = new Set<(peer: PeerId) => void>()
 
   constructor(nowMs: () => number, log: Log) {
     this.#nowMs = nowMs
@@ -50,6 +51,12 @@ export class PeerVersions {
     return [...this.#others.keys()].filter((peer) => this.of(peer) !== undefined)
   }
 
+  /** Calls `listener` when a peer turns out to have another version. Returns a function that unsubscribes. */
+  watch(listener: (peer: PeerId) => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
   /** Opens the admission or join stream. Throws `PROTOCOL_MISMATCH` if the peer has another version. */
   async open(connection: Connection, protocol: string): Promise<Stream> {
     const signal = AbortSignal.timeout(SETUP_TIMEOUT_MS)
@@ -68,8 +75,11 @@ export class PeerVersions {
   #record(peer: PeerId, version: number | undefined): void {
     const before = this.#others.get(peer)
     if (version !== undefined && version !== PROTOCOL_VERSION) {
-      if (this.of(peer) !== version) this.#log.warn({ peer, version }, 'a peer has another protocol version')
+      const isNews = this.of(peer) !== version
       this.#others.renew(peer, { version, untilMs: this.#nowMs() + BELIEVED_MS })
+      if (!isNews) return
+      this.#log.warn({ peer, version }, 'a peer has another protocol version')
+      for (const listener of this.#listeners) listener(peer)
     } else if (before) {
       this.#others.set(peer, { ...before, untilMs: Math.min(before.untilMs, this.#nowMs() + REJOIN_MS) })
     }

@@ -43,6 +43,20 @@ export interface Admission {
   join?(peer: PeerId, request: unknown): Plain | Promise<Plain>
 }
 
+/** Requests that reach the grid's nodes whatever their protocol version. */
+export interface UpgradeChannel {
+  serve(service: UpgradeService): void
+  ask(peer: PeerId, request: Plain): Promise<unknown>
+  /** Sends a request to the peer's `Admission.answerPull`. */
+  pullRoster(peer: PeerId, request: Plain): Promise<unknown>
+}
+
+export interface UpgradeService {
+  /** Returns whether a peer may send requests. The gate has not checked it. */
+  accepts(peer: PeerId): boolean
+  answer(peer: PeerId, request: unknown): Promise<Plain>
+}
+
 /** Sends a request to the peer's `answerPull`, over the connection that is being admitted. */
 type Pull = (request: Plain) => Promise<unknown>
 
@@ -203,7 +217,12 @@ export interface Network extends ProtocolHost {
   /** Returns the currently banned peers. Times are on the `runtime.nowMs` clock. */
   cutOffs(): readonly Ban[]
   /** The peers that were recently up with another protocol version than this node's, and their versions. */
-  readonly otherVersions: { of(peer: PeerId): number | undefined; list(): readonly PeerId[] }
+  readonly otherVersions: {
+    of(peer: PeerId): number | undefined
+    list(): readonly PeerId[]
+    watch(listener: (peer: PeerId) => void): () => void
+  }
+  readonly upgrades: UpgradeChannel
   /** Returns the peers with an admitted connection. */
   connected(): readonly PeerId[]
   isConnected(peer: PeerId): boolean

@@ -27,6 +27,8 @@ export type {
   Reach,
   RelayLimits,
   DialBackResult,
+  UpgradeChannel,
+  UpgradeService,
 } from './contract.ts'
 export { Counters } from './counters.ts'
 export { compareAddresses } from './dial-order.ts'

@@ -143,6 +143,20 @@ export class Dialer {
     }
   }
 
+  /** Returns a connection for upgrade requests. It is not admitted if the peer has another protocol version. */
+  async reach(peer: PeerId, hasOtherVersion: boolean): Promise<Connection> {
+    let connection = this.#gate.connectionTo(peer) ?? this.#gate.keptTo(peer)
+    if (!connection && !hasOtherVersion)
+      connection = await this.connect(peer).catch((thrown: unknown) => {
+        if (asRoostError(thrown).data?.['protocol'] === undefined) throw thrown
+        return undefined
+      })
+    this.#requireNotBanned(peer)
+    connection ??= await this.#dial(peer, true)
+    this.#gate.keep(connection)
+    return connection
+  }
+
   /** Opens a stream on an admitted connection. Rejects with the errors of `connect`, or `PROTOCOL_UNKNOWN`. */
   async open(peer: PeerId, protocol: string, streamsMax: number): Promise<{ stream: Stream; connection: Connection }> {
     const connection = await this.connect(peer)

@@ -265,12 +265,14 @@ describe('the peer port', () => {
     const open = Object.keys(PROTOCOL_ACCESS).filter(
       (protocol) => protocol.startsWith('/roost/') && !gated.includes(protocol),
     )
-    expect(open).toEqual(['/roost/admission/2', '/roost/join/2', '/roost/roster-pull/1'])
+    expect(open).toEqual(['/roost/admission/2', '/roost/join/2', '/roost/roster-pull/1', '/roost/upgrade/1'])
     const caller = callers[who]
     const request = { type: 'enrol', fingerprint: target.grid.fingerprint, nodeCertificate: caller.certificates.node }
     expect(await outcomeOf(caller.ask('/roost/join/2', request))).toBe(enrolment)
     const page: any = await caller.ask('/roost/roster-pull/1', { buckets: [], from: 0 })
     expect(page.statements.length > 0).toBe(isListed)
+    const offers = await outcomeOf(caller.ask('/roost/upgrade/1', { type: 'compare' }))
+    expect(offers).toBe(isListed && who !== 'revoked' ? 'ok' : 'NOT_ADMITTED')
     await caller.disconnect()
   })
 })

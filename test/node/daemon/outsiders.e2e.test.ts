@@ -84,6 +84,7 @@ const OPEN = [
   '/roost/admission/2',
   '/roost/join/2',
   '/roost/roster-pull/1',
+  '/roost/upgrade/1',
 ]
 
 describe('a non-member', () => {

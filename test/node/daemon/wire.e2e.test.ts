@@ -71,6 +71,7 @@ const PROTOCOLS = [
   '/roost/admission/2',
   '/roost/join/2',
   '/roost/roster-pull/1',
+  '/roost/upgrade/1',
   '/ipfs/id/1.0.0',
   '/ipfs/id/push/1.0.0',
   '/ipfs/ping/1.0.0',

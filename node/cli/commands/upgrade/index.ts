@@ -1,0 +1,2 @@
+export { offerBuild, withdrawOffer } from './offer.ts'
+export { upgrade } from './upgrade.ts'
