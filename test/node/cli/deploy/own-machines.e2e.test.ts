@@ -36,7 +36,8 @@ test('a member deploys machines of their own, but none for others', { timeout: 1
     expect((await member.run(...deploy, '--role', role)).stderr).toContain('roost vo inviters add')
   expect((await member.run(...deploy)).stderr).toContain('--role self')
   deploy.push('--role', 'self')
-  expect(await member.run(...deploy)).toMatchObject({ status: 0 })
+  const deployed = await member.run(...deploy)
+  expect(deployed.status, deployed.stderr).toBe(0)
   const { id } = (await member.ask('/vo/sessions')).member
   expect((await host.ask('/vo/sessions')).member.id).toBe(id)
   expect((await member.ask('/vo/members')).members).toHaveLength(2)
