@@ -1,6 +1,18 @@
 import { simulate, type SimulateOptions } from '../../sim/library.ts'
 import { quick, summary } from '../support/report.ts'
-import { type Figure, flagsOf, type Job, number, percent, type Row, sized, table, valueAt } from './figure.ts'
+import {
+  type Figure,
+  flagsOf,
+  type Job,
+  meanAt,
+  number,
+  percent,
+  reportsOf,
+  type Row,
+  sized,
+  table,
+  valueAt,
+} from './figure.ts'
 import { type Conditions, MembershipGrid } from './membership-grid.ts'
 
 const SIZE = { nodesCount: sized(4_000), groupSize: quick ? 14 : 500 }
@@ -56,13 +68,43 @@ export const massFailure: Figure = {
       (at) =>
         `10% attackers hold at most ${number(100 * at('attack.attackerShareMax'))}% of honest views, and eclipse ${at('attack.eclipsedMax')} nodes.`,
     ),
-    commandJob(
-      'selection',
-      { nodes: sized(1_500), cycles: 10, share: 0.05, want: 'all', seed: 2, attackers: 0.1 },
-      (at) => `Recall is ${percent(at('selection.recall'))}, with ${at('selection.wrong')} wrong results.`,
-    ),
   ],
   render: table,
+}
+
+const ATTACKED = { attackers: 0.1, cycles: 4, queries: 200, share: 0.05, want: 'all' }
+/** Attackers do most harm while nodes join, but growing the larger grids takes too long. */
+const ATTACKED_GRIDS = [
+  { nodes: sized(300), start: 'grown' },
+  { nodes: sized(700), start: 'grown' },
+  { nodes: sized(1_500), start: 'grown' },
+  { nodes: sized(3_000), start: 'established' },
+]
+
+/** Reports recall and satisfied searches together: one hidden machine barely changes the first, but fails a search. */
+export const attackedSearches: Figure = {
+  name: 'attacked-searches',
+  jobs: ATTACKED_GRIDS.map((grid) => ({
+    label: `${grid.nodes} nodes`,
+    weight: grid.nodes * 100,
+    async run() {
+      const reports = await reportsOf('selection', { ...ATTACKED, ...grid, nodes: Math.ceil(grid.nodes) })
+      const bySeed = (path: string, format: (value: number) => string): string =>
+        reports.map((report) => format(valueAt(report, path))).join(' / ')
+      return [
+        {
+          Nodes: number(grid.nodes),
+          Start: `\`${grid.start}\``,
+          Recall: bySeed('selection.recall', percent),
+          'Searches satisfied': bySeed('selection.satisfied', percent),
+          'Eclipsed nodes': bySeed('sampling.eclipsed', number),
+          'Mean nodes asked': number(meanAt(reports, 'selection.contacts.mean')),
+        },
+      ]
+    },
+  })),
+  render: (rows) =>
+    `\`roost sim run selection ${flagsOf(ATTACKED)} --nodes N --start START\`, with seeds 1 / 2 / 3:\n\n${table(rows)}`,
 }
 
 function commandJob(

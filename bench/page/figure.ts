@@ -1,4 +1,4 @@
-import type { Report, SimulateOptions } from '../../sim/library.ts'
+import { type Report, simulate, type SimulateOptions } from '../../sim/library.ts'
 import type { PlotData } from '../../sim/report/index.ts'
 import { quick } from '../support/report.ts'
 
@@ -59,6 +59,23 @@ export function valueAt({ sections }: Report, path: string): number {
   const value = path.split('.').reduce<unknown>((group, name) => Reflect.get(group as object, name), sections)
   if (value !== null && typeof value !== 'number') throw new Error(`the report has no number at ${path}`)
   return value ?? Number.NaN
+}
+
+export const SEEDS_NOTE = 'Each row is the mean of seeds 1 to 3, except that 10,000 nodes have only seed 1.'
+
+/** Runs a scenario with the seeds that `SEEDS_NOTE` names. */
+export async function reportsOf(
+  scenario: string,
+  options: SimulateOptions & { readonly nodes: number },
+): Promise<Report[]> {
+  const reports: Report[] = []
+  for (const seed of quick || options.nodes >= 10_000 ? [1] : [1, 2, 3])
+    reports.push(await simulate(scenario, { ...options, seed }))
+  return reports
+}
+
+export function meanAt(reports: readonly Report[], path: string): number {
+  return reports.reduce((sum, report) => sum + valueAt(report, path), 0) / reports.length
 }
 
 /** Formats a number with three significant digits, or more if it is a large whole number. */

@@ -1,7 +1,7 @@
 import { benchmarkFigure } from './benchmark-figure.ts'
 import { BENCHMARKS } from './benchmarks.ts'
 import { comparison, reuse } from './comparisons.ts'
-import { detection, massFailure } from './failures.ts'
+import { attackedSearches, detection, massFailure } from './failures.ts'
 import type { Figure } from './figure.ts'
 import { fullMembership } from './full-membership.ts'
 import { lab } from './lab.ts'
@@ -16,6 +16,7 @@ export const DISCOVERY_FIGURES: readonly Figure[] = [
   queriesUnderChurn,
   detection,
   massFailure,
+  attackedSearches,
   reuse,
 ]
 

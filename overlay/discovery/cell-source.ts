@@ -1,5 +1,5 @@
 import { DESCRIPTOR_TTL_MS, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
-import { sample, shuffle, type CallEnv, type PeerId } from '../env/index.ts'
+import { pick, sample, shuffle, type CallEnv, type PeerId } from '../env/index.ts'
 import { commonPrefix, KEY_BITS, type Plan } from '../layout/index.ts'
 import {
   ALL_COUNT,
@@ -32,6 +32,8 @@ export interface CellSourceDependencies {
   readonly densityOf: (cell: CellGossip) => Density
   /** Returns random live nodes, among which attackers are no more common than in the grid. */
   readonly fairSample: () => readonly Descriptor[]
+  /** Returns a larger sample that is as fair, but includes dead nodes. */
+  readonly registrants: () => readonly Descriptor[]
   readonly checker: DescriptorChecker
   readonly callEnv: CallEnv<Question, Answer>
   /** Passes a peer's addresses to the driver before it is queried. */
@@ -366,10 +368,16 @@ class CellStream implements CandidateStream {
     const { listedCount, omitted } = this.#witnesses!.check(subquery, contact.peer, answer)
     const { selection } = this.#dependencies
     const needsAll = this.#options.wantedCount > Math.min(ALL_COUNT, selection.estimatedNodeCount())
-    // A grid without groupings has no witnesses, but so few cells that a second request is cheap.
+    // A grid without groupings has no witnesses, but so few cells that further requests are cheap.
     const isThorough = needsAll || !selection.needsLayout
-    const isUnconfirmed = isThorough && !this.#options.isRepeated && answer.memberCount > 0 && listedCount === 0
-    if (isSampled || isUnconfirmed || omitted.length > 0) void this.#audit(subquery, answered, omitted, isSampled)
+    const isUnconfirmed = isThorough && !this.#options.isRepeated && answer.memberCount > 0
+    const vouchedCount = listedCount + (isUnconfirmed && this.#isDense(answer) ? DENSE_VOUCHER_COUNT : 0)
+    const auditCount = Math.max(
+      isUnconfirmed ? VOUCHER_COUNT - vouchedCount : 0,
+      Number(isSampled || omitted.length > 0),
+    )
+    const audit = { subquery, answered, omittedWitnesses: omitted, asked: [...subquery.tried], repeatCount: 0 }
+    for (let index = 0; index < auditCount; index++) void this.#audit(audit, isSampled && index === 0)
   }
 
   /** Splits a subquery in two because the cell's matches did not fit in one reply. */
@@ -413,33 +421,30 @@ class CellStream implements CandidateStream {
   }
 
   /**
-   * Repeats a subquery at a second member of the cell, which adds the omitted matches and referrals to the search. Only
+   * Repeats a subquery at another member of the cell, which adds the omitted matches and referrals to the search. Only
    * a sampled audit penalises the first member, because honest members also disagree after a mass failure.
    */
-  async #audit(
-    subquery: Subquery,
-    answered: AnswerOf,
-    omittedWitnesses: readonly Descriptor[],
-    isSampled: boolean,
-    repeatCount = 0,
-  ): Promise<void> {
+  async #audit(audit: Audit, isSampled: boolean): Promise<void> {
+    const { subquery, answered, omittedWitnesses, asked } = audit
     const { contact: first, answer } = answered
     const { grouping } = this.#cell
     const isNear = (descriptor: Descriptor): boolean =>
       commonPrefix(grouping.keyOf(descriptor), grouping.keyOf(first)) >= answer.depth
-    const { self } = this.#dependencies.callEnv
-    const isOther = ({ peer }: Descriptor): boolean =>
-      peer !== self && !subquery.tried.includes(peer) && !this.#unable.has(peer)
+    const { selection, fairSample, registrants, callEnv } = this.#dependencies
+    const { self, rng } = callEnv
+    const isOther = ({ peer }: Descriptor): boolean => peer !== self && !asked.includes(peer) && !this.#unable.has(peer)
     const isNeighbour = (one: Descriptor): boolean => isOther(one) && isNear(one)
-    // The nodes in the reply come late, since a liar names its accomplices. A node that overstates its cell's depth has
-    // no neighbours at that depth, so fall back to any contact.
+    // Contacts and the nodes in the reply come late, since attackers can crowd them. A node that overstates its cell's
+    // depth has no neighbours at that depth, so fall back to any contact.
     const second =
       omittedWitnesses.find(isOther) ??
+      pick([...fairSample(), ...selection.cells.members()].filter(isNeighbour), rng) ??
+      pick(registrants().filter(isNeighbour), rng) ??
       subquery.contacts.find(isNeighbour) ??
-      this.#shortcuts!.nearest(grouping.keyOf(first), [], isNeighbour) ??
       answer.descriptors.find(isNeighbour) ??
       subquery.contacts.find(isOther)
     if (second === undefined) return
+    asked.push(second.peer)
     this.#inFlightCount++
     const other = await this.#ask(second, subquery, subquery.step)
     this.#inFlightCount--
@@ -460,27 +465,24 @@ class CellStream implements CandidateStream {
       )
       this.#add(dropped, subquery.step + 1, subquery)
       // An empty reply about a cell with known matches may come from a second liar.
-      const isEmptied = omittedWitnesses.length > 0 && other.answer.descriptors.length === 0
-      const isSuspect = repeatCount === 0 && (isEmptied || this.#isSparse(other.answer))
+      const isEmptied = audit.repeatCount === 0 && omittedWitnesses.length > 0 && other.answer.descriptors.length === 0
       // Liars can convince an honest node that its cell is tiny. Its reply then vouches for little of the first.
       const isNarrow = other.answer.memberCount > 0 && other.answer.memberCount < NARROW_SHARE * answer.memberCount
-      if (isSuspect || (isNarrow && repeatCount < AUDIT_REPEAT_COUNT_MAX))
-        void this.#audit(
-          { ...subquery, tried: [...subquery.tried, second.peer] },
-          answered,
-          omittedWitnesses,
-          false,
-          repeatCount + 1,
-        )
+      if ((isEmptied || isNarrow) && audit.repeatCount < AUDIT_REPEAT_COUNT_MAX) {
+        audit.repeatCount++
+        void this.#audit(audit, false)
+      }
     }
     this.#dispatch(subquery.step)
   }
 
-  /** Returns whether a home cell reports far fewer matches than this node's, although both are random parts of the grid. */
-  #isSparse({ matchCount }: AnswerOf['answer']): boolean {
+  /** Returns whether a home cell reports about as many matches as this node's. Both are random parts of the grid. */
+  #isDense({ matchCount, memberCount }: AnswerOf['answer']): boolean {
     const { selection, callEnv } = this.#dependencies
-    if (selection.needsLayout || this.#cell !== selection.cells.home) return false
-    return matchCount < SPARSE_SHARE * selection.members().filter((one) => this.#plan.admits(one, callEnv)).length
+    if (this.#cell !== selection.cells.home || matchCount < DENSE_COUNT_MIN) return false
+    const members = selection.members()
+    const matchShare = members.filter((one) => this.#plan.admits(one, callEnv)).length / members.length
+    return matchCount >= DENSE_SHARE * matchShare * memberCount
   }
 }
 
@@ -491,6 +493,15 @@ function isShort({ question, answer }: Pick<AnswerOf, 'question' | 'answer'>): b
 
 function isSameRegion(one: Region, other: Region): boolean {
   return one.key === other.key && one.depth === other.depth && one.skip === other.skip
+}
+
+/** The checks of one reply by other members of its cell. */
+interface Audit {
+  readonly subquery: Subquery
+  readonly answered: AnswerOf
+  readonly omittedWitnesses: readonly Descriptor[]
+  readonly asked: PeerId[]
+  repeatCount: number
 }
 
 interface AnswerOf {
@@ -518,8 +529,16 @@ const AUDIT_EMPTY_ONE_OF = 8
 /** An audit is repeated if its reply covers less than this share of the members. A cell that has just split has half. */
 const NARROW_SHARE = 0.25
 const AUDIT_REPEAT_COUNT_MAX = 4
-/** A home cell is sparse below this share of the local one's matches. One that has split once more has half as many. */
-const SPARSE_SHARE = 0.3
+/**
+ * The number of nodes that must vouch for a reply in a thorough search: known matches that it lists, or members that are
+ * asked too. With 10% attackers, each one makes an unnoticed omission ten times rarer.
+ */
+const VOUCHER_COUNT = 3
+/** A dense reply counts as this many vouchers, because the attackers' own machines are rarely enough to fill it. */
+const DENSE_VOUCHER_COUNT = 2
+/** A reply is dense from this many matches and this share of the expected number. */
+const DENSE_COUNT_MIN = 6
+const DENSE_SHARE = 0.6
 /**
  * The age at which a descriptor is known to its whole cell. A reply that omits `OMITTED_COUNT_MIN` such descriptors
  * counts as dishonest.

@@ -226,6 +226,7 @@ class MountedDiscovery implements GossipDiscovery {
             selection: this.#selection,
             densityOf,
             fairSample: () => this.#secureSampling.view(runtime) ?? [],
+            registrants: () => this.#secureSampling.registrants(),
             checker,
             callEnv: questionEnv,
             onAddress,

@@ -72,6 +72,13 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
     return view.length === 0 ? undefined : view
   }
 
+  /** Returns the registrants. They are as fair a sample as the view and far more, but some have died. */
+  registrants(): Descriptor[] {
+    const descriptors: Descriptor[] = []
+    this.#table.forEach(({ descriptor }) => descriptors.push(descriptor))
+    return descriptors
+  }
+
   /** Returns a random node from the pool behind the view, or undefined if attackers could bias that pool. */
   draw(runtime: Runtime): Descriptor | undefined {
     return this.#fairView.draw(runtime)
@@ -107,7 +114,7 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
   /** Excludes a dead peer from the view, even if it is registered. */
   forget(peer: PeerId, env: SecureSamplingEnv): void {
     this.#fairView.noteGone(peer)
-    if (this.#home.depth > 0 && this.#home.encloses(peerKey(peer))) this.#checks.noteGone(peer, env.nowMs)
+    if (this.#home.depth > 0) this.#checks.noteGone(peer, env.nowMs)
   }
 
   start(env: SecureSamplingEnv): void {

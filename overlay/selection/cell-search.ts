@@ -126,7 +126,8 @@ export class CellSearch {
     const asked = this.#asked.get(peer)
     if (asked === undefined) return false
     this.#awaited.delete(peer)
-    this.#confirmations.set(peer, { of: asked, depth, isNew })
+    // A cell that holds both nodes is no deeper than their common prefix, whatever a liar says.
+    this.#confirmations.set(peer, { of: asked, depth: Math.min(depth, this.#bitsOf(asked)), isNew })
     // Every grid looks like one cell to a new node. Trusting that alone would keep this node from finding its
     // neighbours.
     const isConclusive = depth === 0 && (!isNew || this.#hasHeardAll())

@@ -96,6 +96,9 @@ export class Grouping {
    * that half is now known and its updates will arrive here. Halves with no known member count as empty.
    */
   noteInSync(key: number, depth: number): void {
+    // A node that was lured into a fake cell has merged many tiny halves, and would rarely meet a member of each.
+    if (depth === this.#depth && !this.isSmall)
+      while (this.#completeDepth > depth + 1 && !this.#maySplit(this.#completeDepth - 1)) this.#completeDepth--
     const { completeDepth } = this
     const level = commonPrefix(key, this.#ownKey)
     if (level >= completeDepth || depth > level) return
@@ -123,9 +126,13 @@ export class Grouping {
   }
 
   #noteSplit(level: number): void {
-    if (level < this.completeDepth) return
+    if (level >= this.completeDepth && this.#maySplit(level)) this.#completeDepth = level + 1
+  }
+
+  /** Returns whether the members that share `level` bits with this node are enough for a cell. */
+  #maySplit(level: number): boolean {
     const together = this.cell.descriptors().filter((member) => prefixMatches(this.keyOf(member), this.#ownKey, level))
-    if (together.length >= this.#options.cellCountMin) this.#completeDepth = level + 1
+    return together.length >= this.#options.cellCountMin
   }
 
   /** Whether a key lies in the cell. */

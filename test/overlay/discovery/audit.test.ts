@@ -105,18 +105,18 @@ test('without groupings, every short answer is cross-checked, because there are 
   expect(counts.filter((count) => count < 60).length).toBeLessThanOrEqual(2)
 })
 
-test('a third member is asked if the second believes that it is alone in its cell', async () => {
+test('another member is asked for each auditor that believes that it is alone in its cell', async () => {
   const askedCounts = new Map<string, number>()
   const reply = ({ descriptors, memberCount }: CellAnswer, { key, depth }: Question) => {
     if (memberCount < 8) return {}
     const count = askedCounts.get(`${key}/${depth}`) ?? 0
     askedCounts.set(`${key}/${depth}`, count + 1)
     if (count === 0) return { descriptors: [], matchCount: 0 }
-    return count === 1 ? { descriptors: descriptors.slice(0, 1), matchCount: 1, memberCount: 1 } : {}
+    return count <= 3 ? { descriptors: descriptors.slice(0, 1), matchCount: 1, memberCount: 1 } : {}
   }
   const { ask } = await gridWith(reply, { attackerEvery: 1, nodesCount: 64 })
   expect(await ask(1, 1, ALL_COUNT + 1)).toEqual([60])
-  expect(Math.max(...askedCounts.values())).toBe(3)
+  expect(Math.max(...askedCounts.values())).toBe(7)
 })
 
 test('a node that returns fewer matches than it counts is detected immediately and not asked again', async () => {

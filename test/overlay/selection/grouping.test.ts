@@ -12,6 +12,7 @@ import {
   seededRng,
   type Descriptor,
 } from '../../../overlay/index.ts'
+import { CellSearch } from '../../../overlay/selection/cell-search.ts'
 import { ManualEnv, peerIds } from '../descriptor/manual-env.ts'
 
 const descriptors = peerIds(2_000).map((id) => descriptorOf(id))
@@ -46,6 +47,27 @@ describe('a grouping', () => {
       }),
       { numRuns: 30 },
     )
+  })
+
+  test('answers for its whole cell soon after it has merged its way out of a fake one', () => {
+    const own = grouping()
+    own.deepen(20, 0)
+    const bitOf = (one: Descriptor): number => commonPrefix(keyOf(one), own.ownKey)
+    for (let cycle = 0; own.depth > 6; cycle += 1_000) own.join(descriptors[1]!.peer, cycle)
+    const members = descriptors.filter((one) => bitOf(one) >= 6).slice(0, OPTIONS.cellCountMax)
+    fill(own, members)
+    expect(own.completeDepth).toBe(20)
+    for (const level of [8, 7, 6]) own.noteInSync(keyOf(members.find((one) => bitOf(one) === level)!), 6)
+    expect(own.completeDepth).toBe(6)
+  })
+
+  test('a lookup believes no depth at which the member that claims it would be in another cell', () => {
+    const own = grouping()
+    const liar = descriptors.find((one) => commonPrefix(keyOf(one), own.ownKey) === 3)!
+    fill(own, [liar])
+    const search = new CellSearch(own, descriptors[0]!.peer)
+    search.noteFound(search.takeNext()!, { type: 'found', layout: 0, grouping: 0, depth: 32 })
+    expect(search.depth).toBe(3)
   })
 
   test('follows a split by one level if both halves are viable, and contests it otherwise', () => {
