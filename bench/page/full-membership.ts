@@ -1,9 +1,20 @@
-import { type Report, simulate } from '../../sim/library.ts'
+import type { Report } from '../../sim/library.ts'
 import type { PlotData } from '../../sim/report/index.ts'
-import { type Figure, flagsOf, number, percent, type Row, sized, table, valueAt } from './figure.ts'
+import {
+  type Figure,
+  flagsOf,
+  meanAt,
+  number,
+  percent,
+  reportsOf,
+  type Row,
+  SEEDS_NOTE,
+  sized,
+  table,
+} from './figure.ts'
 
-const COMMON = { churn: 0.01, cycles: 10, queries: 100, seed: 1 }
-const SIZES = [100, 300, 1_000, 10_000].map((nodes) => Math.ceil(sized(nodes)))
+const COMMON = { churn: 0.01, cycles: 10, queries: 100 }
+const SIZES = [30, 100, 300, 600, 1_000, 10_000].map((nodes) => Math.ceil(sized(nodes)))
 /** Growing the largest grid with roost's protocols would take several times as long as measuring it. */
 const PROTOCOLS = [{ protocol: 'roost', start: 'established' }, { protocol: 'full' }]
 
@@ -24,12 +35,12 @@ export const fullMembership: Figure = {
     PROTOCOLS.map((options) => ({
       label: `${options.protocol} at ${nodes} nodes`,
       weight: nodes * (options.protocol === 'roost' ? 15 : 5),
-      run: async () => [rowOf(nodes, options.protocol, await simulate('churn', { nodes, ...COMMON, ...options }))],
+      run: async () => [rowOf(nodes, options.protocol, await reportsOf('churn', { nodes, ...COMMON, ...options }))],
     })),
   ),
   render: (rows) =>
     [
-      `\`roost sim run churn ${flagsOf(COMMON)} --nodes N --protocol NAME\`, with \`--start established\` for roost:`,
+      `\`roost sim run churn ${flagsOf(COMMON)} --nodes N --protocol NAME\`, with \`--start established\` for roost.\n${SEEDS_NOTE}`,
       table(rows.map((row) => columnsOf(row, COLUMNS))),
       "roost's traffic per node by protocol, in kB/s:",
       table(
@@ -44,17 +55,17 @@ export const fullMembership: Figure = {
   }),
 }
 
-function rowOf(nodes: number, protocol: string, report: Report): Row {
-  const thousands = (path: string): string => number(valueAt(report, path) / 1_000)
+function rowOf(nodes: number, protocol: string, reports: readonly Report[]): Row {
+  const thousands = (path: string): string => number(meanAt(reports, path) / 1_000)
   const parts = protocol === 'roost' ? Object.entries(PARTS) : []
   return {
     Nodes: number(nodes),
     Protocol: `\`${protocol}\``,
     [TRAFFIC]: thousands('cost.sentBytesPerNodePerSecond'),
-    [STATE]: number(valueAt(report, 'selection.stateDescriptors.p50')),
+    [STATE]: number(meanAt(reports, 'selection.stateDescriptors.p50')),
     [LATENCY]: thousands('selection.findMs.p50'),
     'p99 latency (s)': thousands('selection.findMs.p99'),
-    [RECALL]: percent(valueAt(report, 'selection.recall')),
+    [RECALL]: percent(meanAt(reports, 'selection.recall')),
     ...Object.fromEntries(parts.map(([name, heading]) => [heading, thousands(`cost.byProtocol.${name}`)])),
   }
 }

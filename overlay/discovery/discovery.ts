@@ -147,6 +147,7 @@ class MountedDiscovery implements GossipDiscovery {
         mayWatch: (peer) => this.#selection.cells.isHomePeer(peer),
         columns: options.columns,
         neighbours: () => this.partners()?.all,
+        successors: () => this.partners()?.successors,
         timeRequest: replyTimes && ((peer) => replyTimes.start(peer)),
       },
       { spreadsNewcomers: false, ...options.membership },
@@ -182,7 +183,7 @@ class MountedDiscovery implements GossipDiscovery {
         own,
         checker,
         onAddress,
-        home: new Home(this.#selection.cells.home),
+        home: new Home(this.#selection.cells.home, options.selection?.cellCountMax),
         bootstrapContacts: () => [...this.#seeds, ...this.#past],
         hints: {
           isMonitored: (descriptor) => this.#selection.cells.hasMember(descriptor),
@@ -545,7 +546,7 @@ class MountedDiscovery implements GossipDiscovery {
   #onMembership(event: MembershipEvent): void {
     if (event.type === 'refused') return this.#onEvent({ ...event, protocol: 'membership' })
     this.#neighbours.noteChange()
-    if (event.type === 'forgotten') return
+    if (event.type === 'forgotten') return this.#selection.forgetDeath(event.peer)
     const { peer, state, descriptor } = event.member
     if (isGone(state)) {
       this.#selection.markDead(descriptor, this.#selectionEnv, this.#membership.areFailuresIsolated)
@@ -553,6 +554,7 @@ class MountedDiscovery implements GossipDiscovery {
       this.#secureSampling.forget(peer, this.#secureSamplingEnv)
     } else {
       this.#selection.learnHome(descriptor, this.#selectionEnv)
+      if (state === 'alive' && this.#isWholeGrid) this.#sampling.know([descriptor])
       // A large cell would flush the passive view, which should also hold nodes of other cells.
       const isNotable = event.before !== undefined || this.#membership.watchedCount <= REMEMBERED_COUNT_MAX
       if (state === 'alive' && isNotable) this.#sampling.remember(descriptor, this.#samplingEnv)

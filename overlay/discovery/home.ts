@@ -1,14 +1,24 @@
-import type { Descriptor } from '../descriptor/index.ts'
+import { keyOf, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId, Rng } from '../env/index.ts'
+import { prefixMatches } from '../layout/index.ts'
 import type { HomeCell } from '../secure-sampling/index.ts'
-import type { CellGossip } from '../selection/index.ts'
+import { SELECTION_DEFAULTS, type CellGossip } from '../selection/index.ts'
 
-/** Adapts selection's home cell to the interface that secure sampling needs. */
+/** The most members of a section. Each stores as many registrations, of which its sample needs about 20. */
+const SECTION_COUNT_MAX = 128
+
+/**
+ * Adapts selection's home cell to the interface that secure sampling needs. In a grid of few cells, registrations would
+ * cost more than everything else together, so a node shares them only with a *section* of its cell. Larger grids use
+ * whole cells, because registrants also supply their contacts and layouts.
+ */
 export class Home implements HomeCell {
   readonly #cell: CellGossip
+  readonly #sectionDepth: number
 
-  constructor(cell: CellGossip) {
+  constructor(cell: CellGossip, cellCountMax: number = SELECTION_DEFAULTS.cellCountMax) {
     this.#cell = cell
+    this.#sectionDepth = 1 + Math.floor(Math.log2(cellCountMax / SECTION_COUNT_MAX))
   }
 
   get ownKey(): number {
@@ -16,7 +26,12 @@ export class Home implements HomeCell {
   }
 
   get depth(): number {
-    return this.#cell.grouping.depth
+    const { depth } = this.#cell.grouping
+    return depth === 0 ? 0 : Math.max(depth, this.#sectionDepth)
+  }
+
+  get #isSection(): boolean {
+    return this.depth > this.#cell.grouping.depth
   }
 
   get isSettled(): boolean {
@@ -28,7 +43,7 @@ export class Home implements HomeCell {
   }
 
   get memberCount(): number {
-    return this.#cell.grouping.cell.count
+    return this.#isSection ? this.members().length : this.#cell.grouping.cell.count
   }
 
   isReady(nowMs: number): boolean {
@@ -40,11 +55,18 @@ export class Home implements HomeCell {
   }
 
   encloses(key: number): boolean {
-    return this.#cell.grouping.encloses(key)
+    return prefixMatches(key, this.ownKey, this.depth)
   }
 
   members(): readonly Descriptor[] {
-    return this.#cell.grouping.cell.descriptors()
+    return this.#isSection ? this.sectionOf(this.ownKey) : this.#cell.grouping.cell.descriptors()
+  }
+
+  sectionOf(key: number): readonly Descriptor[] {
+    const { depth } = this
+    const { grouping } = this.#cell
+    if (!this.#isSection || !grouping.encloses(key)) return []
+    return grouping.cell.descriptors().filter((member) => prefixMatches(keyOf(member), key, depth))
   }
 
   has(peer: PeerId): boolean {
@@ -52,7 +74,11 @@ export class Home implements HomeCell {
   }
 
   pick(rng: Rng): Descriptor | undefined {
-    return this.#cell.grouping.cell.pick(rng)
+    // The loop ends, because this node is a member.
+    for (;;) {
+      const member = this.#cell.grouping.cell.pick(rng)!
+      if (this.encloses(keyOf(member))) return member
+    }
   }
 
   contacts(): Iterable<Descriptor> {

@@ -1,9 +1,9 @@
-import { peerKey, type Descriptor } from '../descriptor/index.ts'
+import { peerKey, versionHash, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
 import type { MembershipEnv } from './env.ts'
 import { isGone } from './member.ts'
 import type { MemberTable } from './member-table.ts'
-import { UPDATE_COUNT_MAX, type Piggyback, type Update } from './messages.ts'
+import { UPDATE_COUNT_MAX, type MembershipMessage, type Piggyback, type Update } from './messages.ts'
 import type { MembershipOptions } from './options.ts'
 import { confirmersOf, relaysOf, subgroupBits, subgroupOf } from './roles.ts'
 import type { Suspicions } from './suspicions.ts'
@@ -23,7 +23,12 @@ const MASS_FAILURE_SHARE = 0.06
 const DEATH_COUNT_DECAY = 0.8
 /** The number of probe intervals for which the group keeps gossiping deaths after a sign of mass failure. */
 const ALERT_TICK_COUNT = 15
-const NO_DEATHS: Piggyback = { updates: NO_UPDATES, deadKeys: [] }
+const NOTHING: Piggyback = {}
+
+interface DisseminatorDependencies {
+  readonly own: () => Descriptor
+  readonly successors?: (() => readonly PeerId[] | undefined) | undefined
+}
 
 /**
  * Disseminates updates by piggybacking them on pings and acks (SWIM, section 4.1). Like memberlist, it also gossips to
@@ -31,15 +36,16 @@ const NO_DEATHS: Piggyback = { updates: NO_UPDATES, deadKeys: [] }
  *
  * Gossip delivers each update about 2 ln(n) times to every member, and one failure causes five updates. A large group
  * therefore sends a suspicion only to a few *confirmers*, and a death once to each member, through one relay per
- * subgroup. Piggybacking repairs the losses. It names each death by a four-byte key, since nearly every recipient has it
- * already. Gossip takes over if many members fail at once.
+ * subgroup. Among neighbours, a death is flooded instead. Either way it names the member by its key. Piggybacking
+ * repairs the losses, with the key alone, since nearly every recipient has the death already.
+ * Gossip takes over if many members fail at once.
  */
 export class Disseminator {
   readonly #table: MemberTable
   readonly #suspicions: Suspicions
   readonly #options: MembershipOptions
   readonly #updates: UpdateQueue
-  readonly #own: () => Descriptor
+  readonly #dependencies: DisseminatorDependencies
   #gossiping = false
   #recentDeathCount = 0
   #alertTicksLeft = 0
@@ -47,8 +53,13 @@ export class Disseminator {
   /** The deaths that await their second round, oldest first. There are at most `updateCountMax`. */
   readonly #reminders: { readonly update: Death; readonly dueTick: number }[] = []
 
-  constructor(table: MemberTable, suspicions: Suspicions, own: () => Descriptor, options: MembershipOptions) {
-    this.#own = own
+  constructor(
+    table: MemberTable,
+    suspicions: Suspicions,
+    dependencies: DisseminatorDependencies,
+    options: MembershipOptions,
+  ) {
+    this.#dependencies = dependencies
     this.#table = table
     this.#suspicions = suspicions
     this.#options = options
@@ -91,12 +102,16 @@ export class Disseminator {
       if (this.#table.isLiving(peer)) env.send(peer, { type: 'gossip', updates: [update], isDirect: true })
   }
 
-  /** Sends a death to the neighbours, which needs no new connections, unlike relays. Returns false if there are none. */
+  /**
+   * Sends a death to this node's successors, which needs no new connections, unlike relays. The node that declares it
+   * tells all its neighbours, for a quicker start. Returns false if there are none.
+   */
   flood(update: Death, env: MembershipEnv): boolean {
     const neighbours = this.#table.livingNeighbours()
-    const message = { type: 'gossip', updates: [update], isFlooded: true } as const
-    for (const peer of neighbours ?? []) env.send(peer, message)
-    return neighbours !== undefined
+    if (neighbours === undefined) return false
+    const recipients = update.from === env.self ? neighbours : (this.#dependencies.successors?.() ?? neighbours)
+    for (const to of recipients) env.send(to, shortened(update))
+    return true
   }
 
   /** Sends a death to the relay of each subgroup. */
@@ -107,11 +122,11 @@ export class Disseminator {
       else env.send(peer, { type: 'gossip', updates: [update], isDirect: true, relayBits })
   }
 
-  /** Sends an update to this node's subgroup. A peer can ask for at most twice the usual size. */
-  relay(update: Update, relayBits: number, env: MembershipEnv): void {
+  /** Sends a death to this node's subgroup. A peer can ask for at most twice the usual size. */
+  relay(update: Death, relayBits: number, env: MembershipEnv): void {
     const bits = Math.max(relayBits, subgroupBits(this.#table.livingCount) - 1)
-    const subgroup = subgroupOf(this.#own(), bits)
-    const message = { type: 'gossip', updates: [update], isDirect: true } as const
+    const subgroup = subgroupOf(this.#dependencies.own(), bits)
+    const message = { ...shortened(update), isDirect: true }
     for (const member of this.#table.living()) if (subgroupOf(member, bits) === subgroup) env.send(member.peer, message)
   }
 
@@ -138,7 +153,7 @@ export class Disseminator {
   gossip(env: MembershipEnv): void {
     const recipients = this.#table.draw(this.#options.gossipFanout, env.rng)
     for (const recipient of recipients) {
-      const updates = this.updatesFor(recipient)
+      const updates = this.#updatesFor(recipient)
       if (updates.length > 0) env.send(recipient, { type: 'gossip', updates })
     }
     this.#gossiping = this.#updates.hasRumours && recipients.length > 0
@@ -146,7 +161,7 @@ export class Disseminator {
   }
 
   /** Returns the updates to send to a peer. A suspect gets its own suspicion first (Lifeguard's buddy system, IV-C). */
-  updatesFor(to: PeerId): readonly Update[] {
+  #updatesFor(to: PeerId): readonly Update[] {
     const updates = this.#updates.count === 0 ? NO_UPDATES : this.#updates.take(this.#repeatsMax())
     const from = this.#suspicions.firstAccuser(to)
     const member = from === undefined ? undefined : this.#table.get(to)
@@ -157,16 +172,15 @@ export class Disseminator {
     ]
   }
 
-  /** Returns the updates for a ping or an ack. If deaths travel by relays and `acceptsKeys`, they are sent as keys. */
-  piggybackFor(to: PeerId, acceptsKeys = true): Piggyback {
-    const updates = this.updatesFor(to)
-    if (!acceptsKeys || !this.isLarge || this.isAlert || this.#table.livingNeighbours()) return { updates }
-    if (updates.length === 0) return NO_DEATHS
-    const isKeyed = (update: Update): boolean => update.type === 'dead' && update.peer !== to
-    return {
-      updates: updates.filter((update) => !isKeyed(update)),
-      deadKeys: updates.filter(isKeyed).map((update) => peerKey(subjectOf(update))),
-    }
+  /** Returns the updates for a probe's message. Deaths that were sent directly are repeated as keys. */
+  piggybackFor(to: PeerId): Piggyback {
+    const all = this.#updatesFor(to)
+    if (all.length === 0) return NOTHING
+    const isKeyed = (update: Update): boolean =>
+      this.isLarge && !this.isAlert && update.type === 'dead' && update.peer !== to
+    const updates = all.filter((update) => !isKeyed(update))
+    const deadKeys = all.filter(isKeyed).map((update) => peerKey(subjectOf(update)))
+    return { ...(updates.length > 0 && { updates }), ...(deadKeys.length > 0 && { deadKeys }) }
   }
 
   /** Asks a peer for those of its keyed deaths that this node has missed, and returns their members. */
@@ -187,10 +201,15 @@ export class Disseminator {
   }
 
   #everyone(): Descriptor[] {
-    return this.#table.living().concat(this.#own())
+    return this.#table.living().concat(this.#dependencies.own())
   }
 
   #repeatsMax(): number {
     return this.#options.repeatFactor * Math.ceil(Math.log(this.#table.livingCount + 2))
   }
+}
+
+function shortened({ peer, sequence }: Death): MembershipMessage & { readonly type: 'died' } {
+  const key = peerKey(peer)
+  return { type: 'died', key, hash: versionHash(key, sequence) }
 }

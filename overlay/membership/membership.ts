@@ -1,4 +1,4 @@
-import type { Columns, Descriptor, DescriptorChecker } from '../descriptor/index.ts'
+import { versionHash, type Columns, type Descriptor, type DescriptorChecker } from '../descriptor/index.ts'
 import type { PeerId, Protocol } from '../env/index.ts'
 import type { MembershipEnv, MembershipEvent, MembershipTimer } from './env.ts'
 import { Tombstones } from './tombstones.ts'
@@ -59,7 +59,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
       this.#disseminator.isAlert ? undefined : dependencies.neighbours?.()
     this.#table = new MemberTable({ countMax: this.#options.memberCountMax, neighbours }, dependencies.columns)
     this.#suspicions = new Suspicions(this.#options)
-    this.#disseminator = new Disseminator(this.#table, this.#suspicions, dependencies.own, this.#options)
+    this.#disseminator = new Disseminator(this.#table, this.#suspicions, dependencies, this.#options)
     this.#successor = new Successor(this.#table, dependencies.own())
     this.#prober = new Prober(this.#table, this.#disseminator, dependencies, this.#options)
     this.#tombstones = new Tombstones(this.#table, this.#options)
@@ -168,7 +168,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
 
   receive(from: PeerId, message: MembershipMessage, env: MembershipEnv): void {
     if (this.#left) return
-    if ('updates' in message) {
+    if ('updates' in message && message.updates) {
       for (const update of message.updates) this.#applyUpdate(update, from, message, env)
       this.#forwardRefutation(from, message.updates, env)
     }
@@ -178,7 +178,7 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     if (message.type === 'ping') {
       this.#reconcileSequence(from, message.sequence, env)
       const { sequence } = this.#dependencies.own()
-      const piggyback = this.#disseminator.piggybackFor(from, message.deadKeys !== undefined)
+      const piggyback = this.#disseminator.piggybackFor(from)
       env.send(from, { type: 'ack', probe: message.probe, sequence, ...piggyback })
     } else if (message.type === 'ack') {
       this.#reconcileSequence(from, message.sequence, env)
@@ -187,6 +187,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
       this.#prober.nack(from, message.probe)
     } else if (message.type === 'ping-for-me') {
       this.#prober.handlePingRequest(from, message, env)
+    } else if (message.type === 'died') {
+      this.#handleDied(from, message, env)
     } else if (message.type === 'missed') {
       this.#disseminator.onMissed(from, message.keys, env)
     } else if (message.type === 'introduce') {
@@ -352,11 +354,20 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
   ): void {
     this.#set(descriptor, 'dead', env)
     if (message.type === 'gossip') {
-      const hasFlooded = message.isFlooded && this.#disseminator.flood(update, env)
-      if (!hasFlooded && !message.isDirect) return this.#disseminator.broadcast(update, env)
+      if (!message.isDirect) return this.#disseminator.broadcast(update, env)
       if (message.relayBits !== undefined) this.#disseminator.relay(update, message.relayBits, env)
     }
     this.#disseminator.piggyback(update, env)
+  }
+
+  /** Applies a death that came from a relay or in a flood. */
+  #handleDied(from: PeerId, { key, hash, isDirect }: MembershipMessage & { type: 'died' }, env: MembershipEnv): void {
+    const member = this.#table.withKey(key)
+    if (member === undefined || isGone(member.state) || versionHash(key, member.sequence) !== hash) return
+    const update = { type: 'dead', peer: member.peer, sequence: member.sequence, from } as const
+    this.#set(member.descriptor, 'dead', env)
+    if (isDirect || this.#disseminator.flood(update, env)) this.#disseminator.piggyback(update, env)
+    else this.#disseminator.broadcast(update, env)
   }
 
   /** Refutes a claim that this node is suspect, dead or has left. */
@@ -453,6 +464,8 @@ export interface MembershipDependencies {
   readonly columns?: Columns | undefined
   /** Returns the members to probe and gossip with, or undefined for all. */
   readonly neighbours?: () => readonly PeerId[] | undefined
+  /** Returns some of the neighbours, such that a message that every node passes to its own reaches all members. */
+  readonly successors?: () => readonly PeerId[] | undefined
   /** Called when a peer is pinged. Returns a function to call on its direct ack. */
   readonly timeRequest?: ((peer: PeerId) => () => void) | undefined
 }

@@ -11,13 +11,10 @@ export type Update =
   | { readonly type: 'dead'; readonly peer: PeerId; readonly sequence: number; readonly from: PeerId }
   | { readonly type: 'left'; readonly peer: PeerId; readonly sequence: number; readonly signature: Uint8Array }
 
-/** What a ping or an ack carries besides the probe. */
+/** What a probe's messages carry besides the probe. Empty lists are left out. */
 export interface Piggyback {
-  readonly updates: readonly Update[]
-  /**
-   * The `peerKey`s of recently dead members, in place of their updates. In a ping, the field also says that the ack
-   * may use it.
-   */
+  readonly updates?: readonly Update[] | undefined
+  /** The `peerKey`s of recently dead members, in place of their updates. */
   readonly deadKeys?: readonly number[] | undefined
 }
 
@@ -29,12 +26,7 @@ export interface Piggyback {
 export type MembershipMessage =
   | (Piggyback & { readonly type: 'ping'; readonly probe: number; readonly sequence: number })
   | (Piggyback & { readonly type: 'ack'; readonly probe: number; readonly sequence: number })
-  | {
-      readonly type: 'ping-for-me'
-      readonly probe: number
-      readonly target: PeerId
-      readonly updates: readonly Update[]
-    }
+  | (Piggyback & { readonly type: 'ping-for-me'; readonly probe: number; readonly target: PeerId })
   | { readonly type: 'nack'; readonly probe: number }
   | {
       readonly type: 'gossip'
@@ -43,9 +35,12 @@ export type MembershipMessage =
       readonly isDirect?: boolean | undefined
       /** Asks the receiver to relay the deaths to the members that share this many low key bits with it. */
       readonly relayBits?: number | undefined
-      /** Asks the receiver to pass new deaths on to its neighbours. */
-      readonly isFlooded?: boolean | undefined
     }
+  /**
+   * The death of the member with this key and `versionHash`. A receiver that has successors passes it on to them, unless
+   * it `isDirect`.
+   */
+  | { readonly type: 'died'; readonly key: number; readonly hash: number; readonly isDirect?: boolean | undefined }
   /** Asks for the receiver's own descriptor. */
   | { readonly type: 'introduce' }
   /** Asks for the deaths behind some `deadKeys`. */
@@ -73,18 +68,20 @@ const updates: shape.Shape<readonly Update[]> = (value, path) => {
   return read
 }
 const probe = shape.integer()
-const keys = shape.list(shape.integer(-0x8000_0000, 0x7fff_ffff), UPDATE_COUNT_MAX)
+const int32 = shape.integer(-0x8000_0000, 0x7fff_ffff)
+const keys = shape.list(int32, UPDATE_COUNT_MAX)
+const piggyback = { updates: shape.optional(updates), deadKeys: shape.optional(keys) }
 const readMessage = shape.union({
-  ping: shape.record({ probe, sequence: shape.integer(), updates, deadKeys: shape.optional(keys) }),
-  ack: shape.record({ probe, sequence: shape.integer(), updates, deadKeys: shape.optional(keys) }),
-  'ping-for-me': shape.record({ probe, target: shape.peerId, updates }),
+  ping: shape.record({ probe, sequence: shape.integer(), ...piggyback }),
+  ack: shape.record({ probe, sequence: shape.integer(), ...piggyback }),
+  'ping-for-me': shape.record({ probe, target: shape.peerId, ...piggyback }),
   nack: shape.record({ probe }),
   gossip: shape.record({
     updates,
     isDirect: shape.optional(shape.boolean),
     relayBits: shape.optional(shape.integer(0, RELAY_BITS_MAX)),
-    isFlooded: shape.optional(shape.boolean),
   }),
+  died: shape.record({ key: int32, hash: int32, isDirect: shape.optional(shape.boolean) }),
   introduce: shape.record({}),
   missed: shape.record({ keys }),
 })

@@ -52,7 +52,7 @@ export const MEMBERSHIP_DEFAULTS: MembershipOptions = {
   gossipMs: 200,
   gossipFanout: 3,
   repeatFactor: 2,
-  gossipCountMax: 32,
+  gossipCountMax: 24,
   spreadsNewcomers: true,
   updateCountMax: 256,
   memberCountMax: 4_096,

@@ -5,7 +5,6 @@ import type { MemberTable } from './member-table.ts'
 import type { MembershipMessage } from './messages.ts'
 import { sizeFactor, type MembershipOptions } from './options.ts'
 import type { Disseminator } from './disseminator.ts'
-import { NO_UPDATES } from './updates.ts'
 
 /**
  * The limit on this node's own concurrent probes; further ones are skipped. Probes for other nodes have a separate
@@ -111,7 +110,7 @@ export class Prober {
   /** Pings a dead member without tracking the probe. A reply starts the normal refutation. */
   pingDead(peer: PeerId, env: MembershipEnv): void {
     const probe = ++this.#probeCount
-    env.send(peer, { type: 'ping', probe, sequence: this.#own().sequence, updates: NO_UPDATES })
+    env.send(peer, { type: 'ping', probe, sequence: this.#own().sequence })
   }
 
   /** Handles a ping-req. An unknown target is answered with an immediate nack. */
@@ -131,7 +130,7 @@ export class Prober {
     if (probe.requestedBy === undefined) this.#health = Math.max(0, this.#health - 1)
     else {
       const { requester, probe: theirs } = probe.requestedBy
-      env.send(requester, { type: 'ack', probe: theirs, sequence: this.#own().sequence, updates: NO_UPDATES })
+      env.send(requester, { type: 'ack', probe: theirs, sequence: this.#own().sequence })
     }
   }
 
@@ -179,9 +178,9 @@ export class Prober {
     probe.helpers = this.#table.draw(helperCount, env.rng, (peer, state) => peer !== target && state === 'alive')
     probe.silentHelpers = probe.helpers
     for (const helper of probe.helpers)
-      env.send(helper, { type: 'ping-for-me', probe: id, target, updates: this.#disseminator.updatesFor(helper) })
+      env.send(helper, { type: 'ping-for-me', probe: id, target, ...this.#disseminator.piggybackFor(helper) })
     // The first ping or its ack may have been lost. At 5% loss, 90% of such targets answer a second ping.
-    env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence, updates: NO_UPDATES })
+    env.send(target, { type: 'ping', probe: id, sequence: this.#own().sequence })
     const verdictMs = probeMs * sizeFactor(this.#table.livingCount)
     const waitedMs = id === this.#dueAtTick ? Math.min(probeMs, verdictMs / 2) : probeTimeoutMs
     env.wakeAfter((verdictMs - waitedMs) * (this.#health + 1), { type: 'probe-over', probe: id })

@@ -29,7 +29,7 @@ export type WholeGrid = () => { isWatched(peer: PeerId): boolean } | undefined
  *   empty view tries these and its seeds indefinitely. To heal partitions it also contacts one occasionally, or every
  *   cycle if its view has collapsed to a few nodes.
  * - Entries offered in a pending shuffle are not offered again, since overlapping shuffles would duplicate links.
- * - A node that knows the whole grid, or has a secure sample of it, shuffles rarely.
+ * - A node that knows the whole grid, or has a secure sample of it, shuffles rarely and with fewer entries.
  * - Descriptors are signed, a reply is accepted once and only for its own shuffle, shuffles are rate-limited per peer,
  *   and a full view accepts only a few swaps per cycle.
  *
@@ -128,7 +128,7 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
    */
   answer(batchIndex: number, round: number, from: number, offeredCount: number, env: SamplingBatchEnv): boolean {
     const { views } = this
-    const { shuffleSize } = this.options
+    const shuffleSize = this.#shuffleSizeAt(batchIndex)
     const words = this.#words
     const row = views.rowOf(batchIndex)
     const isUnderfilled = views.isUnderfilled(row)
@@ -212,11 +212,7 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
     if (words[row + ROW.isPassiveDirty] !== 0) this.passiveViews.store(batchIndex, env)
     if (words[row + ROW.count] === 0) return this.bootstrap.start(batchIndex, env)
     const members = this.#wholeGrids.get(batchIndex)?.()
-    // A missing peer may be on the other side of a partition, and it takes shuffles to merge the two.
-    const isSettled =
-      members !== undefined &&
-      this.passiveViews.numbers(batchIndex).every((number) => members.isWatched(this.peerTable.peerAt(number)))
-    const isResting = isSettled ? cycle % WHOLE_GRID_REST_CYCLES !== 0 : this.#isResting(batchIndex, cycle)
+    const isResting = members ? cycle % WHOLE_GRID_REST_CYCLES !== 0 : this.#isResting(batchIndex, cycle)
     if (!isResting) this.#shuffleWithOldest(batchIndex, retryCount, env)
     // Randomised, so that nodes that started together do not all do this in the same cycle.
     if (this.#isStranded(row) || env.rng.below(passiveCycleCount) === 0)
@@ -235,6 +231,12 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
     return cycle % REST_CYCLES !== 0 && this.#knowing.get(batchIndex)?.() === true
   }
 
+  #shuffleSizeAt(batchIndex: number): number {
+    const { shuffleSize } = this.options
+    if (this.#wholeGrids.get(batchIndex)?.()) return Math.min(shuffleSize, WHOLE_GRID_SHUFFLE_SIZE)
+    return this.#knowing.get(batchIndex)?.() ? Math.ceil(shuffleSize / 2) : shuffleSize
+  }
+
   #shuffleWithOldest(batchIndex: number, retriesLeft: number, env: SamplingBatchEnv): void {
     const { views } = this
     const words = this.#words
@@ -243,7 +245,7 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
     words[row + ROW.asked] = NO_PEER
     if (words[row + ROW.count] === 0) return this.bootstrap.start(batchIndex, env)
     const asked = views.takeOldest(row)
-    const end = views.drawOffer(row, this.options.shuffleSize - 1, env.rng, this.#draft, MESSAGE.entries)
+    const end = views.drawOffer(row, this.#shuffleSizeAt(batchIndex) - 1, env.rng, this.#draft, MESSAGE.entries)
     const round = ++words[row + ROW.round]!
     words[row + ROW.asked] = asked
     words[row + ROW.askedRound] = round
@@ -316,8 +318,10 @@ export class SamplingBatch implements BatchedProtocol<SamplingMessage, SamplingT
 const SPARE_COUNT = 2 * ENTRY_COUNT_MAX
 /** A node with a secure sample still shuffles at this interval, in cycles, so that partitions heal. */
 const REST_CYCLES = 6
-/** The interval for a node that monitors the whole grid and misses nobody. Each shuffle may cost it a new connection. */
+/** The interval for a node that monitors the whole grid. Each shuffle may cost it a new connection. */
 const WHOLE_GRID_REST_CYCLES = 48
+/** Such a node fills its view from the members. A few entries are enough to lead a stranger to the others. */
+const WHOLE_GRID_SHUFFLE_SIZE = 2
 /** The view size up to which a node suspects that it is in a small group cut off from the grid. */
 const ISLAND_COUNT_MAX = 4
 /** The interval, in cycles, at which a shuffle partner is added to the passive view. */

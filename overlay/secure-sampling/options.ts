@@ -59,7 +59,7 @@ export const SECURE_SAMPLING_DEFAULTS: SecureSamplingOptions = {
   registrationCountMax: 2_048,
 }
 
-/** A node's own cell, as selection knows it. */
+/** The part of the grid with which a node shares registrations: its home cell, or a section of it. */
 export interface HomeCell {
   readonly ownKey: number
   /** The length of the key prefix that all members share; 0 in a one-cell grid. */
@@ -75,6 +75,9 @@ export interface HomeCell {
   /** The number of members, including this node. */
   readonly memberCount: number
   members(): readonly Descriptor[]
+  /** Returns the members of a key's section, if it is one of this node's home cell. */
+  sectionOf?(key: number): readonly Descriptor[]
+  /** Returns whether a peer is in the home cell, in any section. */
   has(peer: PeerId): boolean
   /** Returns a uniformly random member, possibly this node. */
   pick(rng: Rng): Descriptor | undefined

@@ -85,7 +85,7 @@ export class Registrar {
     const key = keyOf(registration.descriptor)
     const place = registrationKey(key, registration.term)
     if (registration.descriptor.peer !== from) return this.#refuse(from, 'not-own', env)
-    if (!this.#home.isSettled || !this.#home.encloses(place)) return this.#routes.refer(from, round, place, env)
+    if (!this.#home.isSettled || !this.#home.encloses(place)) return this.#routes.refer(from, round, place, env, true)
     const wallMs = this.#clock.wallMs(env)
     if (!this.#isAcceptable(key, registration.term, wallMs)) {
       // Clock skew and delays can explain a small difference, so drop the registration without a penalty.

@@ -46,12 +46,13 @@ export class RoutingTable {
   /**
    * Sends a peer the nodes closest to a key, or random members if it is in this cell. Sends several, since one may be
    * an attacker. A member gets few about its own cell: it is not eclipsed, because the cell's anti-entropy reaches it.
+   * So does a registration, whose path follows only one of them.
    */
-  refer(to: PeerId, round: number, key: number, env: SecureSamplingEnv): void {
+  refer(to: PeerId, round: number, key: number, env: SecureSamplingEnv, isRegistration = false): void {
     const isOut = (peer: PeerId): boolean => peer === to
     const isHome = this.#home.encloses(key)
-    const isKnown = isHome && this.#home.depth > 0 && this.#fairView.wasFair && this.#home.has(to)
-    const count = isKnown ? MEMBER_REFERRED_COUNT : REFERRED_COUNT_MAX
+    const needsFew = this.#fairView.wasFair && (isRegistration || this.#home.has(to))
+    const count = needsFew ? FEW_REFERRED_COUNT : REFERRED_COUNT_MAX
     const nearest = new Nearest({ key, depth: this.#home.depth, count }, env.rng)
     if (isHome) this.#offerMembers(nearest, isOut, env)
     else this.#offerAll(nearest, key, isOut, env)
@@ -59,6 +60,8 @@ export class RoutingTable {
   }
 
   #offerAll(nearest: Nearest, key: number, isOut: (peer: PeerId) => boolean, env: SecureSamplingEnv): void {
+    if (!this.#home.encloses(key)) offerEach(nearest, this.#home.sectionOf?.(key) ?? [], isOut)
+    if (nearest.isFull) return
     if (this.#fairView.isFair(env)) {
       if (this.#home.encloses(key) && env.rng.below(2) === 0) this.#offerMembers(nearest, isOut, env)
       if (this.#drawInCell(nearest, key, isOut, env)) return
@@ -92,8 +95,8 @@ export class RoutingTable {
   }
 }
 
-/** The size of a referral for a member that looks up its own cell. */
-const MEMBER_REFERRED_COUNT = 2
+/** The size of a referral for a registration, or for a member that looks up its own cell. */
+const FEW_REFERRED_COUNT = 2
 /** The share of the registration table that is drawn at random before all of it is scanned. */
 const DRAW_SHARE = 1 / 6
 /** The number of draws from a large cell: enough to fill a referral despite duplicates. */

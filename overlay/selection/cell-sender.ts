@@ -2,6 +2,7 @@ import { peerKey, type Descriptor, type DescriptorChecker } from '../descriptor/
 import { sample, type PeerId, type Rng } from '../env/index.ts'
 import type { Partners } from '../neighbours/index.ts'
 import type { Cell } from './cell.ts'
+import { Flood } from './flood.ts'
 import type { Grouping } from './grouping.ts'
 import {
   RELAY_TO_ALL,
@@ -53,6 +54,8 @@ export class CellSender {
   readonly #dependencies: SenderDependencies
   readonly #options: SelectionOptions
   readonly #relay: Relay
+  /** Created lazily, because only a cell that is the whole grid floods. */
+  #lazyFlood: Flood | undefined
   /** The batch whose relays are being watched. A node rarely originates two at once. */
   #acks: RelayAcks | undefined
   /** When the batched updates will be sent, and when the previous ones were. */
@@ -73,7 +76,8 @@ export class CellSender {
   /** Queues an update for the members that share `within` position bits with this node. */
   pass(descriptor: Descriptor, within: number, env: SelectionEnv): void {
     if (within === NO_RELAY) return
-    if (within === RELAY_TO_ALL && this.#cell.partners) return this.#flood(descriptor, env)
+    if (within === RELAY_TO_ALL && this.#cell.partners)
+      return this.#queueFlood(descriptor, Number.POSITIVE_INFINITY, env)
     this.#relay.enqueue(descriptor, within)
     this.#gatheredDepth = Math.min(this.#gatheredDepth, this.#cell.grouping.depth)
     const { pushMs, groupingPushMs } = this.#options
@@ -85,16 +89,36 @@ export class CellSender {
   }
 
   /** Forwards the flooded updates that the cell has accepted, even if another protocol delivered them first. */
-  onFlooded(descriptors: readonly Descriptor[], env: SelectionEnv): void {
+  onFlooded(descriptors: readonly Descriptor[], pushHops: number, env: SelectionEnv): void {
     if (!this.#cell.partners) return
     for (const { peer, sequence } of descriptors) {
       const known = this.#cell.grouping.cell.get(peer)
-      if (known?.sequence === sequence && isYoung(known, env.wallMs)) this.#flood(known, env)
+      if (known?.sequence === sequence && isYoung(known, env.wallMs)) this.#queueFlood(known, pushHops, env)
     }
   }
 
-  #flood(descriptor: Descriptor, env: SelectionEnv): void {
-    if (!this.#relay.enqueueFlood(descriptor)) return
+  /** Handles an offer, and returns the updates in it that have already arrived. */
+  onOffer(from: PeerId, hashes: readonly number[], env: SelectionEnv): readonly Descriptor[] {
+    const held = this.#flood.onOffer(from, hashes, env)
+    for (const descriptor of held) this.noteRelayed(descriptor)
+    this.onFlooded(held, 0, env)
+    return held
+  }
+
+  onFetch(from: PeerId, hashes: readonly number[], env: SelectionEnv): void {
+    this.push(this.#flood.onFetch(from, hashes), ANYWHERE, env)
+  }
+
+  onFetchTimeout(hashes: readonly number[], env: SelectionEnv): void {
+    this.#flood.onFetchTimeout(hashes, env)
+  }
+
+  get #flood(): Flood {
+    return (this.#lazyFlood ??= new Flood(this.#cell.grouping.cell, this.#options.pushCountMax))
+  }
+
+  #queueFlood(descriptor: Descriptor, pushHops: number, env: SelectionEnv): void {
+    if (!this.#flood.enqueue(descriptor, pushHops)) return
     this.#gatheredDepth = 0
     this.#schedulePush(this.#options.pushMs, env)
   }
@@ -128,7 +152,7 @@ export class CellSender {
 
   sendOverdue(env: SelectionEnv): void {
     for (const batch of this.#relay.takeOverdue(this.#dependencies.own(), env.nowMs))
-      if (this.#cell.partners) this.onFlooded(batch.descriptors, env)
+      if (this.#cell.partners) this.onFlooded(batch.descriptors, 0, env)
       else this.push(batch, this.ownPart, env)
   }
 
@@ -141,7 +165,11 @@ export class CellSender {
     // Updates batched before a split may now be outside the cell.
     const part = { key: this.#cell.grouping.ownKey, depth: Math.min(this.#gatheredDepth, this.#cell.grouping.depth) }
     this.#gatheredDepth = Number.POSITIVE_INFINITY
-    for (const batch of this.#relay.take(this.#dependencies.own(), turn, this.#cell.partners)) {
+    const { partners } = this.#cell
+    // Without neighbours, the cell may just have split or shrunk.
+    if (partners) for (const batch of this.#flood.flush(partners.successors, env)) this.push(batch, part, env)
+    else for (const descriptor of this.#lazyFlood?.abandon() ?? []) this.#relay.enqueue(descriptor, RELAY_TO_ALL)
+    for (const batch of this.#relay.take(this.#dependencies.own(), turn)) {
       const wantsAck =
         batch.within !== NO_RELAY && batch.descriptors.length > 0 && this.#cell.hasCaughtUp(env) && !this.#acks
       this.push(batch, part, env, wantsAck)
@@ -175,13 +203,13 @@ export class CellSender {
   }
 
   push(
-    { recipients, descriptors, gone, within, isFlooded }: RelayBatch,
+    { recipients, descriptors, gone, within, floodHops }: RelayBatch,
     part: CellPart,
     env: SelectionEnv,
     wantsAck = false,
   ): void {
     const pages = pushPages(this.#source(part), descriptors, gone, within)
-    if (isFlooded) for (const page of pages) Object.assign(page, { isFlooded })
+    if (floodHops !== undefined) for (const page of pages) Object.assign(page, { floodHops })
     if (wantsAck) pages[0] = { ...(pages[0] as SelectionMessage & { readonly type: 'push' }), wantsAck }
     for (const recipient of recipients) for (const page of pages) env.send(recipient, page)
   }

@@ -28,7 +28,8 @@ export const NO_RELAY = 32
  * `push` carries updates to forward within a relay scope, and `give` carries requested descriptors or referrals. For
  * anti-entropy, A sends a `summary`, and B replies with its `holdings` in any buckets that differ. A then gives what B
  * lacks and sends `want` for the rest. `seek` looks up a key's cell: a member replies `found`, and other nodes give
- * closer contacts. `forward` routes a claim about a node to a member of a key's cell.
+ * closer contacts. `forward` routes a claim about a node to a member of a key's cell. In a grid of one cell, `offer`
+ * names new updates by their hashes, and `fetch` asks for a `push` of them.
  */
 export type SelectionMessage =
   | (Updates & {
@@ -36,9 +37,11 @@ export type SelectionMessage =
       readonly within: number
       /** Asks a relay to reply with `ack`. */
       readonly wantsAck?: boolean | undefined
-      /** Asks the recipient to forward the descriptors to its successors, once. */
-      readonly isFlooded?: boolean | undefined
+      /** Asks the recipient to pass the descriptors to its successors: by this many more pushes, and then by offers. */
+      readonly floodHops?: number | undefined
     })
+  | { readonly type: 'offer'; readonly hashes: readonly number[] }
+  | { readonly type: 'fetch'; readonly hashes: readonly number[] }
   | (CellName & { readonly type: 'ack' })
   | (Updates & { readonly type: 'give' })
   | (CellName & {
@@ -127,8 +130,10 @@ const readMessage = shape.union({
     gone,
     within: shape.integer(RELAY_TO_ALL, NO_RELAY),
     wantsAck: shape.optional(shape.boolean),
-    isFlooded: shape.optional(shape.boolean),
+    floodHops: shape.optional(shape.integer(0, HOP_COUNT_MAX)),
   }),
+  offer: shape.record({ hashes: shape.list(int32, WANT_COUNT_MAX) }),
+  fetch: shape.record({ hashes: shape.list(int32, WANT_COUNT_MAX) }),
   ack: shape.record(cell),
   give: shape.record({ ...cell, descriptors, gone }),
   summary: shape.record({
@@ -177,6 +182,7 @@ export const selectionWire: Wire<SelectionMessage> = {
 
 export type SelectionTimer =
   | (CellName & { readonly type: 'exchange' | 'push' | 'overdue' | 'acks'; readonly dueMs?: number })
+  | { readonly type: 'fetched'; readonly hashes: readonly number[] }
   | { readonly type: 'cycle' }
 
 export type SelectionEvent =

@@ -1,7 +1,5 @@
 import { DESCRIPTOR_TTL_MS, hashOf, keyOf, type Descriptor } from '../descriptor/index.ts'
 import type { PeerId } from '../env/index.ts'
-import type { Partners } from '../neighbours/index.ts'
-import { BoundedSet } from '../util/index.ts'
 import type { Cell } from './cell.ts'
 import { RELAY_TO_ALL, NO_RELAY, type Claim } from './messages.ts'
 
@@ -11,7 +9,7 @@ export interface RelayBatch {
   readonly descriptors: readonly Descriptor[]
   readonly gone: readonly Claim[]
   readonly within: number
-  readonly isFlooded?: boolean
+  readonly floodHops?: number
 }
 
 /**
@@ -24,8 +22,7 @@ export interface RelayBatch {
  * and then broadcasts the update itself, which suppresses the others (Floyd et al., "A Reliable Multicast Framework for
  * Light-weight Sessions and Application Level Framing", 1997).
  *
- * Heads change, and would soon connect every pair of members. A node that has neighbours floods updates instead: it
- * forwards each one to its successors, once.
+ * Heads change, and would soon connect every pair of members. A node that has neighbours uses `Flood` instead.
  */
 export class Relay {
   readonly #cell: Cell
@@ -38,9 +35,6 @@ export class Relay {
   #within = NO_RELAY
   /** Updates received by anti-entropy but not yet from the subgroup's relay, by hash and in deadline order. */
   #expected: Map<number, { readonly descriptor: Descriptor; readonly dueMs: number }> | undefined
-  /** The updates to flood, and the hashes of recently flooded ones. */
-  #toFlood: Descriptor[] | undefined
-  #flooded: BoundedSet<number> | undefined
 
   constructor(cell: Cell, options: { readonly countMax: number }) {
     this.#cell = cell
@@ -53,31 +47,14 @@ export class Relay {
     if (descriptors.length < this.#countMax && !descriptors.includes(descriptor)) descriptors.push(descriptor)
   }
 
-  /** Queues an update for this node's successors. Returns false if they have had it. */
-  enqueueFlood(descriptor: Descriptor): boolean {
-    const flooded = (this.#flooded ??= new BoundedSet(this.#countMax))
-    if (flooded.has(hashOf(descriptor))) return false
-    flooded.add(hashOf(descriptor))
-    const queued = (this.#toFlood ??= [])
-    if (queued.length < this.#countMax) queued.push(descriptor)
-    return true
-  }
-
   sendDeathNotice(claim: Claim, within: number): void {
     const { gone } = this.#updatesFor(within)
     if (gone.length < this.#countMax) gone.push(claim)
   }
 
   /** Returns and clears the pending batches. `turn` selects the member that relays for each subgroup. */
-  take(own: Descriptor, turn: number, partners?: Partners): RelayBatch[] {
+  take(own: Descriptor, turn: number): RelayBatch[] {
     const batch: RelayBatch[] = []
-    if (this.#toFlood !== undefined) {
-      const updates = { descriptors: this.#toFlood, gone: [] }
-      // Without neighbours, the cell has just split or shrunk.
-      if (partners === undefined) batch.push(this.#toHeads(own, updates, turn))
-      else batch.push({ recipients: partners.successors, ...updates, within: NO_RELAY, isFlooded: true })
-      this.#toFlood = undefined
-    }
     if (this.#first !== undefined) batch.push(this.#toHeads(own, this.#first, turn))
     if (this.#asHead !== undefined) batch.push(toEach(this.#cell.partOf(keyOf(own), this.#within), own, this.#asHead))
     this.#first = undefined

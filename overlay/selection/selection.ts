@@ -192,6 +192,14 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     this.#deathNotices.markDead(descriptor, env, isIsolated)
   }
 
+  /**
+   * Accepts a home cell member again after membership has forgotten its death. Nobody would tell it to refute that any
+   * more, so the sides of a long partition would keep rejecting each other.
+   */
+  forgetDeath(peer: PeerId): void {
+    if (this.#cells.isHomePeer(peer)) this.#gone.delete(peer)
+  }
+
   /** Repeats the death notices for a home cell member. */
   sendDeathNotice(descriptor: Descriptor, env: SelectionEnv): void {
     this.#deathNotices.resend(descriptor, env)
@@ -211,6 +219,7 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
 
   wake(timer: SelectionTimer, env: SelectionEnv): void {
     if (timer.type === 'cycle') return this.#runCycle(env)
+    if (timer.type === 'fetched') return this.#home.sender.onFetchTimeout(timer.hashes, env)
     const cell = this.#cells.named(timer)
     if (timer.type === 'push') cell?.sender.sendFresh(env, timer.dueMs)
     else if (timer.type === 'acks') cell?.sender.onAckTimeout(env)
@@ -221,6 +230,8 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
   receive(from: PeerId, message: SelectionMessage, env: SelectionEnv): void {
     if (this.#awaited.size > 0) this.#awaited.delete(from)
     if (message.type === 'layout') return this.#takeLayout(message.layout, from, env)
+    if (message.type === 'offer') return this.#home.onPushed(this.#home.sender.onOffer(from, message.hashes, env), env)
+    if (message.type === 'fetch') return this.#home.sender.onFetch(from, message.hashes, env)
     if (isAnswer(message)) return this.#receiveAnswer(from, message, env)
     if (!this.#rateLimit.allows(from, env.nowMs)) return env.emit({ type: 'refused', peer: from, reason: 'rate' })
     if (message.type === 'forward') return this.#deathNotices.onForward(message, env)
@@ -255,7 +266,8 @@ export class Selection implements Protocol<SelectionMessage, SelectionTimer, Sel
     for (const claim of message.gone) this.#deathNotices.take(claim, cell, within, env)
     if (message.type === 'give') cell.onGiven(from, updateCount + count - cell.grouping.cell.count, env)
     else cell.onPushed(message.descriptors, env)
-    if (message.type === 'push' && message.isFlooded) cell.sender.onFlooded(message.descriptors, env)
+    if (message.type === 'push' && message.floodHops !== undefined)
+      cell.sender.onFlooded(message.descriptors, message.floodHops, env)
     if (updateCount > 0) cell.announceSplit(env)
   }
 

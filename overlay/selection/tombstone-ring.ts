@@ -4,6 +4,7 @@ import type { Claim } from './messages.ts'
 
 /** The maximum number of tombstones. The oldest is overwritten first. */
 export const GONE_COUNT_MAX = 128
+const NO_SEQUENCE = -1
 
 /** Looks up tombstones by descriptor hash, for matching against a peer's holdings. */
 export interface ClaimsByHash {
@@ -36,6 +37,14 @@ export class TombstoneRing implements ClaimsByHash {
     this.#seenIn[place] = 0
     if (index < 0) this.#next = (this.#next + 1) % GONE_COUNT_MAX
     return true
+  }
+
+  /** Withdraws a node's tombstone. */
+  delete(peer: PeerId): void {
+    const index = this.#peers.indexOf(peer)
+    if (index < 0) return
+    this.#sequences[index] = NO_SEQUENCE
+    this.#hashes[index] = versionHash(this.#keys[index]!, NO_SEQUENCE)
   }
 
   /** Returns whether a tombstone covers this descriptor. */

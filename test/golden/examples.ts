@@ -123,6 +123,7 @@ const membership: Examples<MembershipMessage> = {
   gossip: { type: 'gossip', updates },
   introduce: { type: 'introduce' },
   missed: { type: 'missed', keys: [7, -7] },
+  died: { type: 'died', key: -5, hash: 7, isDirect: true },
 }
 const cell = { layout: 3_000_000_000, grouping: 2 }
 const claim = { peer: other, sequence: 7 }
@@ -157,6 +158,8 @@ const selection: Examples<SelectionMessage> = {
   },
   holdings: { type: 'holdings', ...cell, key: -5, depth: 8, buckets: [0, 31], hashes: [7, -7] },
   want: { type: 'want', ...cell, hashes: [7, -7] },
+  offer: { type: 'offer', hashes: [7, -7] },
+  fetch: { type: 'fetch', hashes: [7, -7] },
   contacts: { type: 'contacts', ...cell, descriptors: [descriptor], ages: [3] },
   seek: { type: 'seek', ...cell, epoch: 4, newest: 3_000_000_000, key: -5, own: descriptor },
   found: { type: 'found', ...cell, depth: 8 },
@@ -898,6 +901,12 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
     parse: membershipWire.parse,
     examples: { ping: { ...membership.ping, deadKeys: [7, -7] }, ack: { ...membership.ack, deadKeys: [] } },
   },
+  {
+    name: 'membership-1-bare',
+    parse: membershipWire.parse,
+    examples: { ping: { type: 'ping', probe: 9, sequence: 7 } },
+  },
+  { name: 'selection-1-flood', parse: selectionWire.parse, examples: { push: { ...selection.push, floodHops: 2 } } },
   { name: 'guests-1-last', parse: guestsWire.parse, examples: { push: { ...guests.push, isLast: true } } },
   { name: 'selection-1', parse: selectionWire.parse, examples: selection },
   { name: 'guests-1', parse: guestsWire.parse, examples: guests },

@@ -261,13 +261,13 @@ describe('membership in a grid', () => {
   })
 
   test('recovers from a partition that outlasts the tombstones', async () => {
-    const grid = await settled({ count: 10, discovery: { membership: { rememberMs: 60_000 } } })
+    const grid = await settled({ count: 30, discovery: { membership: { rememberMs: 60_000 } } })
     await grid.simulation.run(60_000)
-    grid.simulation.network.partition([grid.ids.slice(0, 5)])
+    grid.simulation.network.partition([grid.ids.slice(0, 15)])
     await grid.simulation.run(300_000)
-    for (const discovery of grid.up()) expect(discovery.list().length).toBe(5)
+    for (const discovery of grid.up()) expect(discovery.list().length).toBe(15)
     grid.simulation.network.heal()
-    expect(await grid.agreesWithin(120_000)).toBe(true)
+    expect(await grid.agreesWithin(60_000)).toBe(true)
   })
 
   test('a node paused for a minute or an hour rejoins promptly without declaring others dead', async () => {

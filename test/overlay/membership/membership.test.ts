@@ -6,6 +6,7 @@ import {
   membershipWire,
   mintDescriptor,
   peerKey,
+  versionHash,
   type Descriptor,
   type MembershipEvent,
   type MembershipMessage,
@@ -416,7 +417,7 @@ describe('unwatched peers', () => {
     const side = watcher([alice], {}, () => false)
     side.hear(bob, { type: 'ping', probe: 4, sequence: 1, updates: [] })
     expect(side.env.takeSent()).toEqual([
-      { to: bob, message: { type: 'ack', probe: 4, sequence: side.own().sequence, updates: [] } },
+      { to: bob, message: { type: 'ack', probe: 4, sequence: side.own().sequence } },
     ])
   })
 
@@ -626,9 +627,9 @@ describe('a death in a group that uses relays', () => {
 
   test('is piggybacked as a key, which a member that missed it exchanges for the update', () => {
     const [knowing, missing] = [informed(), watcher(ids.slice(1), { gossipCountMax: 8 })]
-    knowing.hear(bob, { ...ping, deadKeys: [] })
+    knowing.hear(bob, ping)
     const [ack] = knowing.env.takeSent()
-    expect(ack!.message).toMatchObject({ type: 'ack', updates: [], deadKeys: [peerKey(alice)] })
+    expect(ack!.message).toEqual({ type: 'ack', probe: 1, sequence: 10, deadKeys: [peerKey(alice)] })
     missing.hear(bob, ack!.message)
     expect(missing.state(alice)).toBe('alive')
     knowing.hear(bob, missing.sentTo(bob)[0]!)
@@ -636,13 +637,19 @@ describe('a death in a group that uses relays', () => {
     expect(missing.state(alice)).toBe('dead')
   })
 
-  test('is piggybacked in full for a node that asks for no keys, and in a small group', () => {
-    const large = informed()
-    const small = informed({})
-    large.hear(bob, ping)
-    small.hear(bob, { ...ping, deadKeys: [] })
-    const ack = { type: 'ack', probe: 1, sequence: 10, updates: [dead(alice, 1, carol)] }
-    expect([large.sentTo(bob), small.sentTo(bob)]).toEqual([[ack], [ack]])
+  test('is piggybacked in full in a small group', () => {
+    const small = informed({ gossipCountMax: ids.length })
+    small.hear(bob, ping)
+    expect(small.sentTo(bob)).toEqual([{ type: 'ack', probe: 1, sequence: 10, updates: [dead(alice, 1, carol)] }])
+  })
+
+  test('applies to one version of the member when it arrives as a hash', () => {
+    const side = watcher(ids.slice(1), { gossipCountMax: 8 })
+    const key = peerKey(alice)
+    side.hear(bob, { type: 'died', key, hash: versionHash(key, 0), isDirect: true })
+    expect(side.state(alice)).toBe('alive')
+    side.hear(bob, { type: 'died', key, hash: versionHash(key, 1), isDirect: true })
+    expect(side.state(alice)).toBe('dead')
   })
 
   test('is neither requested if it is known or of a stranger, nor invented on request', () => {

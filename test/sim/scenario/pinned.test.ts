@@ -25,5 +25,5 @@ test('keeps the trace of sampling with measured churn', async () => {
 
 test('keeps the trace of selection with synthetic hosts and coordinate latency', async () => {
   const given = { cycles: '2', queries: '5', share: '0.3', population: 'synthetic', latency: 'coordinates:80' }
-  expect(await traceOf('selection', 12, given)).toMatchInlineSnapshot(`"6743e698ac23a33a"`)
+  expect(await traceOf('selection', 12, given)).toMatchInlineSnapshot(`"4640a2ce8845b6c5"`)
 })
