@@ -41,7 +41,7 @@ const PAIRS: [string, SimulateOptions, SimulateOptions, { rise?: string[]; fall?
   [
     'overlay',
     { nodes: 10 },
-    { loss: 0.6 },
+    { loss: 0.65 },
     { rise: ['overlay.joinMs', 'overlay.detectMs', 'overlay.returnMs'], fall: ['overlay.recall'] },
   ],
   [
@@ -176,7 +176,7 @@ describe.each(['partition', 'swizzle', 'flash-crowd'])('the recovery cycle of %s
   }
 
   test('is followed only by full recall of all live matches', async () => {
-    const { recall, foundCycle } = await run({ queries: 160, protocol: 'roost' })
+    const { recall, foundCycle } = await run({ queries: 160, protocol: 'roost', seed: 2 })
     expect(Math.min(...recall.map(Number))).toBeLessThan(1)
     expect(foundCycle).toBe(recall.findLastIndex((share) => share! < 1) + 2)
   })

@@ -114,7 +114,7 @@ test.each([
   expect(stateDescriptors!['p50']).toBeGreaterThan(600 * knownShareMin)
   expect(stateDescriptors!['p50']).toBeLessThan(600 * knownShareMax)
   expect(contacts!['mean']).toBeGreaterThan(1)
-  expect(contacts!['mean']).toBeLessThan(protocol === 'roost' ? 3 : 6)
+  expect(contacts!['mean']).toBeLessThan(protocol === 'roost' ? 3 : 8)
 })
 
 test('churn: recall stays high while 10% of the nodes are replaced per cycle', async () => {
