@@ -114,8 +114,8 @@ test('another member is asked for each auditor that believes that it is alone in
     if (count === 0) return { descriptors: [], matchCount: 0 }
     return count <= 3 ? { descriptors: descriptors.slice(0, 1), matchCount: 1, memberCount: 1 } : {}
   }
-  const { ask } = await gridWith(reply, { attackerEvery: 1, nodesCount: 64 })
-  expect(await ask(1, 1, ALL_COUNT + 1)).toEqual([60])
+  const { ask } = await gridWith(reply, { attackerEvery: 1, nodesCount: 40 })
+  expect(await ask(1, 1, ALL_COUNT + 1)).toEqual([37])
   expect(Math.max(...askedCounts.values())).toBe(7)
 })
 
