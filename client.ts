@@ -5,6 +5,7 @@ import { hc } from 'hono/client'
 import {
   findActiveEnvironment,
   loadSubmitJob,
+  type FileOrigin,
   type Job,
   type JobAction,
   type JobApp,
@@ -14,6 +15,7 @@ import {
 import {
   Api,
   JobHandle,
+  listUnfetched,
   Objects,
   plainFetch,
   requireExactNumbers,
@@ -45,8 +47,10 @@ import type { Fetch, SignedStatement } from './overlay/contract/index.ts'
 import { RoostError, TOKEN_PREFIX, type Plain } from './overlay/index.ts'
 
 export { RoostError } from './overlay/index.ts'
-export type { Job } from './aem/index.ts'
+export type { Comparison, FileOrigin, Job } from './aem/index.ts'
 export type {
+  DiffOptions,
+  DownloadOptions,
   JobHandle,
   JobTunnel,
   LogOptions,
@@ -95,7 +99,16 @@ export interface RoostClient extends FileBytes {
   /** Finds a job by its id, a prefix of it or its number. */
   job(id: string | number): Promise<JobHandle>
   /** Lists unfinished jobs, or `all`, newest first. Check `unreached` and `isWhole` for what may be missing. */
-  listJobs(options?: { readonly all?: boolean; readonly labels?: Readonly<Record<string, string>> }): Promise<JobList>
+  listJobs(options?: {
+    readonly all?: boolean
+    /** Adds the command, folder and branch of your own jobs, as `run`. */
+    readonly runs?: boolean
+    readonly labels?: Readonly<Record<string, string>>
+  }): Promise<JobList>
+  /** Returns your ended jobs whose files have not been fetched, oldest first. It misses those that `listJobs` does. */
+  unfetched(): Promise<JobHandle[]>
+  /** Names the run that wrote a local file, and says whether its inputs have changed since. */
+  origin(path: string): Promise<FileOrigin>
   topic<Data = unknown>(name: string, options?: { readonly space?: string }): Topic<Data>
   /** The shared objects of your default space, which only you and your jobs can use. */
   readonly objects: Objects
@@ -191,10 +204,12 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     metrics: (await loadMetricClient())(fetch),
     run: async (command, runOptions) => run(api, command, await withActiveEnvironment(runOptions, 'envFrom')),
     job: async (id) => new JobHandle(api, (await new JobHandle(api, String(id)).status()).id),
-    listJobs({ all, labels = {} } = {}) {
+    listJobs({ all, runs, labels = {} } = {}) {
       const pairs = Object.entries(labels).map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
-      return api.json('/jobs', { query: { all, label: pairs.join(',') || undefined } })
+      return api.json('/jobs', { query: { all, runs, label: pairs.join(',') || undefined } })
     },
+    unfetched: () => listUnfetched(api),
+    origin: (path) => api.json('/jobs/origin', { body: { path: resolve(path) } }),
     topic: (name, { space = 'default' } = {}) => new Topic(sharedApi, name, space),
     objects: new Objects(sharedApi, 'default'),
     objectsIn: (space) => new Objects(sharedApi, space),

@@ -129,5 +129,5 @@ export async function findActiveEnvironment(): Promise<string | undefined> {
 }
 
 export type { DownloadReply, DownloadRequest, JobFiles, SubmitReply } from './commands/v1/index.ts'
-export type { Job, JobApp, JobList, Why } from './service/index.ts'
+export type { Comparison, FileOrigin, Job, JobApp, JobList, Why } from './service/index.ts'
 export type { JobAction, JobEvent } from './protocol/index.ts'

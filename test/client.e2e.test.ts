@@ -132,6 +132,41 @@ test('a handle that did not submit a job warns of its results, and fetches them 
   expect(treeOf(directory)['copy']).toBe('a')
 })
 
+test('fetches what is unfetched, compares runs, and traces a file', async () => {
+  const directory = folderWith({ input: 'a\n' })
+  const first = await client.run('cp input copy', { here: true, directory, env: { SEED: '1' } })
+  await first.wait({ download: false })
+  const unfetchedIds = async (): Promise<string[]> => (await client.unfetched()).map(({ id }) => id)
+  expect(await unfetchedIds()).toContain(first.id)
+  await first.download()
+  expect(await unfetchedIds()).not.toContain(first.id)
+  expect((await client.listJobs({ all: true, runs: true })).jobs[0]?.run?.command).toBe('cp input copy')
+  writeFileSync(`${directory}/input`, 'b\n')
+  const changed = { name: 'input', change: 'changed' }
+  expect(await client.origin(`${directory}/copy`)).toMatchObject({
+    job: first.id,
+    isCurrent: false,
+    changedInputs: [changed],
+  })
+  expect((await first.diff()).inputs).toMatchObject([changed])
+  const second = await client.run('cp input copy', { here: true, directory, env: { SEED: '2' } })
+  await second.download(undefined, { wait: true })
+  expect(treeOf(directory)['copy']).toBe('b\n')
+  expect(await first.diff({ other: second, patch: true })).toMatchObject({
+    variables: [{ name: 'SEED', from: '1', to: '2' }],
+    results: [{ name: 'copy', patch: expect.stringContaining('+b') }],
+  })
+})
+
+test("a sweep matches the results of the job before it, and puts each item's results in a directory", async () => {
+  const directory = folderWith({ input: 'a' })
+  const after = await client.run('touch x.part y.part', { here: true, directory })
+  const sweep = { directory, after, each: '*.part' }
+  await (await client.run('echo {} >log', { ...sweep, results: 'out' })).wait()
+  expect(treeOf(directory)).toMatchObject({ 'out/x/log': 'x.part\n', 'out/y/log': 'y.part\n' })
+  await expect(client.run('echo {}', { ...sweep, results: '../out' })).rejects.toMatchObject({ code: 'USAGE' })
+})
+
 test('refuses a number that JavaScript has rounded', async () => {
   const fields = { labels: { seed: Number(1799084839339285351n) } }
   for (const start of [() => client.run('true', fields), () => client.submit({ run: 'true', env: fields.labels })])

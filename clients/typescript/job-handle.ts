@@ -1,6 +1,15 @@
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
-import type { DownloadReply, DownloadRequest, Job, JobAction, JobEvent, JobFiles, Why } from '../../aem/index.ts'
+import type {
+  Comparison,
+  DownloadReply,
+  DownloadRequest,
+  Job,
+  JobAction,
+  JobEvent,
+  JobFiles,
+  Why,
+} from '../../aem/index.ts'
 import { RoostError } from '../../overlay/index.ts'
 import { pauseOrThrow, type Api } from './api.ts'
 
@@ -21,6 +30,17 @@ export interface LogOptions {
   readonly stream?: 'stdout' | 'stderr' | 'both'
   /** Default: all units. */
   readonly unit?: number
+}
+
+export interface DownloadOptions extends Omit<DownloadRequest, 'to'> {
+  readonly wait?: boolean
+}
+
+export interface DiffOptions {
+  readonly other?: JobHandle | string
+  readonly directory?: string
+  /** Adds the changed lines of text files. */
+  readonly patch?: boolean
 }
 
 export interface JobTunnel {
@@ -124,10 +144,22 @@ export class JobHandle {
     return Buffer.from(await response.arrayBuffer())
   }
 
-  /** Saves the job's files like `roost get`. `to` defaults to the folder of a job that was submitted with `here`. */
-  async download(to?: string, options: Omit<DownloadRequest, 'to'> = {}): Promise<DownloadReply> {
+  /**
+   * Saves the job's files like `roost get`. `to` defaults to the folder of a job that was submitted with `here`. With
+   * `wait`, it first waits for the job to end, in any state.
+   */
+  async download(to?: string, { wait, ...options }: DownloadOptions = {}): Promise<DownloadReply> {
+    if (wait) await this.#untilEnded(Infinity)
     const body = { ...options, to: to && resolve(to) }
     return this.#api.json(`${this.#path}/download`, { body, query: { umask: await readUmask() } })
+  }
+
+  /** Compares the job with `other`, or else with `directory`, by default its own folder. Check the reply's `omissions`. */
+  diff({ other, directory, patch }: DiffOptions = {}): Promise<Comparison> {
+    const id = other instanceof JobHandle ? other.id : other
+    return this.#api.json(`${this.#path}/diff`, {
+      body: { other: id, directory: directory && resolve(directory), patch },
+    })
   }
 
   /** Waits for the job to start, and forwards a local port to it until it ends or the tunnel is closed. */

@@ -18,6 +18,7 @@ export interface RunOptions {
   readonly gpus?: number | Fields
   readonly env?: Readonly<Record<string, string>>
   readonly after?: Dependency | readonly Dependency[]
+  readonly labels?: Readonly<Record<string, string>>
   readonly limits?: Fields
   readonly stage?: Fields
   /** The time limit. */
@@ -28,6 +29,8 @@ export interface RunOptions {
   readonly inputs?: readonly string[]
   /** Patterns of the files that `download` fetches by default. */
   readonly outputs?: readonly string[]
+  /** Puts each element's results in `results/ITEM` in the folder, instead of merging them. */
+  readonly results?: string
   /** Default: the current directory. */
   readonly directory?: string
   /** The contents of further input files, by their path in the sandbox. */
@@ -50,6 +53,7 @@ export async function run(api: Api, command: string | readonly string[], options
     here,
     inputs,
     outputs,
+    results,
     after,
     directory = '.',
     files = {},
@@ -59,12 +63,16 @@ export async function run(api: Api, command: string | readonly string[], options
     fresh,
     ...others
   } = options
-  const { stage: given = {}, limits } = others
+  const { stage: given = {}, limits, labels } = others
   const stage = { ...given, here: here ?? given['here'], in: inputs ?? given['in'], out: outputs ?? given['out'] }
   const job = {
     ...Object.fromEntries(Object.entries(others).map(([name, value]) => [kebabCase(name), value])),
     run: command,
     stage,
+    ...(results !== undefined && {
+      stage: { ...stage, here: 'copy' },
+      labels: { ...labels, 'roost/results': results },
+    }),
     ...(time !== undefined && { limits: { ...limits, time } }),
     ...(after !== undefined && { after: [after].flat().map((one) => (one instanceof JobHandle ? one.id : one)) }),
   }

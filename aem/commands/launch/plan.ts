@@ -22,6 +22,7 @@ import {
   type Submittable,
   type SubmittedJob,
 } from '../../client/index.ts'
+import { isSafeName } from '../../data/disk/index.ts'
 import type { JobOptions } from '../job-options.ts'
 import { readHistory, writeHistory } from '../history.ts'
 import { rememberExported } from '../exported-variables.ts'
@@ -62,6 +63,10 @@ export function checked(plan: Plan): Plan {
   if (!array && labels[RUN_LABELS.results] !== undefined)
     throw new RoostError('USAGE', '--results requires --each, --each-line, --each-row, --commands or --array', {
       hint: 'to fetch a single job into a directory, use `roost get JOB --to DIRECTORY`',
+    })
+  if (!isSafeName(labels[RUN_LABELS.results] ?? 'none'))
+    throw new RoostError('USAGE', `results: ${labels[RUN_LABELS.results]} is not a plain path inside the folder`, {
+      hint: 'name a directory such as `out`, without `.`, `..` or a final slash',
     })
   refuseStrayPlaceholders(plan.raw)
   const columns = each?.columns

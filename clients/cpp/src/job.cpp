@@ -38,6 +38,8 @@ json request_of(const description& what) {
   if (what.gpus != 0) fields["gpus"] = what.gpus;
   if (what.here) fields["stage"]["here"] = true;
   if (!what.fields.is_null()) fields.merge_patch(what.fields);
+  if (!what.results_directory.empty())
+    fields.merge_patch({{"labels", {{"roost/results", what.results_directory}}}, {"stage", {{"here", "copy"}}}});
   return {{"job", fields},
           {"directory", absolute_path(what.directory)},
           {"volumes", what.volumes},
@@ -52,6 +54,18 @@ std::vector<std::string> column(const json& rows, const char* name) {
 
 void warn(const std::vector<std::string>& warnings) {
   for (const auto& warning : warnings) std::clog << "roost: " + warning + "\n";
+}
+
+json jobs_from(const session& grid, const std::string& path) {
+  const json reply = grid.call("GET", path);
+  if (reply.at("isWhole") == false || !reply.at("unreached").empty()) warn({"the job list may be incomplete"});
+  return reply.at("jobs");
+}
+
+bool is_unfetched(const json& summary) {
+  if (summary.contains("parent") || !summary.contains("endedAtMs") || !summary.contains("results")) return false;
+  const json& results = summary.at("results");
+  return results.at("hasFiles") == true && results.at("isFetched") == false && !results.at("holders").empty();
 }
 
 }  // namespace
@@ -129,7 +143,23 @@ std::string job::read_file(const std::string& name) const {
 }
 
 std::vector<std::string> job::download(const std::string& directory) const {
-  const json reply = session_.call("POST", route("/download"), {{"to", absolute_path(directory)}});
+  return fetch({{"to", absolute_path(directory)}});
+}
+
+json job::diff(const job& other, bool patch) const { return compare({{"other", other.get_job_id()}, {"patch", patch}}); }
+
+json job::diff(const std::string& directory, bool patch) const {
+  return compare({{"directory", absolute_path(directory)}, {"patch", patch}});
+}
+
+json job::compare(const json& body) const {
+  json reply = session_.call("POST", route("/diff"), body);
+  warn(reply.at("omissions"));
+  return reply;
+}
+
+std::vector<std::string> job::fetch(const json& body) const {
+  const json reply = session_.call("POST", route("/download"), body);
   warn(reply.at("warnings"));
   return column(reply.at("files"), "path");
 }
@@ -154,10 +184,24 @@ job service::get_job(const std::string& id) const {
   return {session_, session_.call("GET", "/jobs/" + detail::escape(id)).at("id"), nullptr};
 }
 
-std::vector<std::string> service::list() const {
-  const json reply = session_.call("GET", "/jobs?limit=20000");
-  if (reply.at("isWhole") == false || !reply.at("unreached").empty()) warn({"the job list may be incomplete"});
-  return column(reply.at("jobs"), "id");
+std::vector<std::string> service::list() const { return column(jobs_from(session_, "/jobs?limit=20000"), "id"); }
+
+std::vector<job> service::unfetched() const {
+  const json jobs = jobs_from(session_, "/jobs?limit=20000&all=true&runs=true");
+  // Only the caller's newest jobs have `run`.
+  const auto own = std::find_if(jobs.begin(), jobs.end(), [](const json& one) { return one.contains("run"); });
+  std::vector<job> found;
+  for (const json& one : jobs)
+    if (own != jobs.end() && one.at("owner") == own->at("owner") && is_unfetched(one))
+      found.push_back({session_, one.at("id"), nullptr});
+  std::reverse(found.begin(), found.end());
+  return found;
+}
+
+json service::origin(const std::string& path) const {
+  json reply = session_.call("POST", "/jobs/origin", {{"path", absolute_path(path)}});
+  warn(reply.at("omissions"));
+  return reply;
 }
 
 }  // namespace roost::job

@@ -34,6 +34,32 @@ def test_runs_a_job_and_reads_its_output_and_files(grid, tmp_path):
     assert (tmp_path / "d/a b#?.bin").read_bytes() == b"\0\xff"
 
 
+def test_fetches_compares_and_traces_runs(grid, tmp_path):
+    (tmp_path / "in").write_text("a\n")
+    first = grid.run("cp in copy", here=True, directory=tmp_path, env={"SEED": "1"})
+    first.wait(download=False)
+    [found] = [job for job in grid.unfetched() if job.id == first.id]
+    found.download()
+    assert first.id not in [job.id for job in grid.unfetched()]
+    assert grid.list_jobs(all=True, runs=True)[0].details["run"]["command"] == "cp in copy"
+    (tmp_path / "in").write_text("b\n")
+    changed = [roost.FileChange("in", "changed", None)]
+    origin = grid.origin(tmp_path / "copy")
+    assert (origin.job_id, origin.is_current, origin.changed_inputs) == (first.id, False, changed)
+    assert first.diff(directory=tmp_path).inputs == changed
+    second = grid.run("cp in copy", here=True, directory=tmp_path, env={"SEED": "2"})
+    second.download(wait=True)
+    assert (tmp_path / "copy").read_text() == "b\n"
+    comparison = first.diff(second, patch=True)
+    assert comparison.variables == [roost.SettingChange("SEED", "1", "2")]
+    assert "+b" in comparison.results[0].patch
+
+
+def test_puts_the_results_of_each_item_in_a_directory(grid, tmp_path):
+    grid.run("echo {} >log", items=["x", "y"], results="out", directory=tmp_path).wait()
+    assert [(tmp_path / "out" / item / "log").read_text() for item in "xy"] == ["x\n", "y\n"]
+
+
 def test_wait_quotes_the_stderr_of_a_failed_job(grid):
     job = grid.run("echo out of cheese >&2; exit 3")
     with pytest.raises(roost.JobFailedError, match="out of cheese") as raised:

@@ -43,6 +43,19 @@ final class Checks {
     job.waitFor();
     assert Files.readString(job.download(Path.of("results")).get(0)).equals("ab\n");
 
+    Path folder = Files.createDirectory(Path.of("java-sweep"));
+    Files.writeString(folder.resolve("in"), "a");
+    JobDescription copies = new JobDescription("cp", "in", "copy").directory(folder).field("array", "1-2");
+    Job sweep = jobs.createJob(copies.resultsDirectory("out"));
+    sweep.run();
+    sweep.waitFor();
+    for (Job one : jobs.unfetched()) if (one.getJobId().equals(sweep.getJobId())) one.download();
+    Files.writeString(folder.resolve("in"), "b");
+    Json origin = jobs.origin(folder.resolve("out/2/copy"));
+    assert origin.get("job").asString().startsWith(sweep.getJobId()) && !origin.get("isCurrent").asBoolean();
+    assert sweep.diff(folder, true).get("inputs").asList().get(0).get("patch").asString().contains("+b");
+    assert job.diff(sweep, false).get("variables").asList().get(0).get("name").asString().equals("A");
+
     SharedObjects shared = new SharedObjects(grid);
     shared.transact(
         change -> {

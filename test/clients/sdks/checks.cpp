@@ -2,6 +2,8 @@
 
 #undef NDEBUG
 #include <cassert>
+#include <filesystem>
+#include <fstream>
 #include <iostream>
 #include <roost/roost.hpp>
 #include <sstream>
@@ -52,6 +54,25 @@ static void check(const char* held_id) {
   assert(fails(error::IncorrectState, [&] { job.wait(); }));
   job.run();
   assert(job.wait() && job.read_file("c.txt") == "ab\n" && job.download("results").size() == 1);
+
+  roost::job::description copies;
+  copies.executable = "cp";
+  copies.arguments = {"in", "copy"};
+  copies.directory = "cpp-sweep";
+  copies.results_directory = "out";
+  copies.fields = {{"array", "1-2"}};
+  std::filesystem::create_directory(copies.directory);
+  std::ofstream("cpp-sweep/in") << "a";
+  auto sweep = jobs.create_job(copies);
+  sweep.run();
+  sweep.wait();
+  for (const auto& one : jobs.unfetched())
+    if (one.get_job_id() == sweep.get_job_id()) one.download();
+  std::ofstream("cpp-sweep/in") << "b";
+  const roost::json origin = jobs.origin("cpp-sweep/out/2/copy");
+  assert(origin.at("job").get<std::string>().find(sweep.get_job_id()) == 0 && origin.at("isCurrent") == false);
+  assert(sweep.diff("cpp-sweep", true).at("inputs").at(0).at("patch").get<std::string>().find("+b") != std::string::npos);
+  assert(job.diff(sweep).at("variables").at(0).at("name") == "A");
 
   const roost::objects shared(grid);
   int attempts = 0;

@@ -50,6 +50,8 @@ struct description {
   std::map<std::string, std::string> secrets;
   /// Any other fields of a job file. They are merged over the ones above.
   json fields = json::object();
+  /// Runs an array in a copy of `directory`, and puts each element's results in `results_directory/ITEM` there.
+  std::string results_directory;
 };
 
 /// A handle to a job. Copies refer to the same job, and destroying them leaves it running.
@@ -90,12 +92,22 @@ class job {
   std::string read_file(const std::string& name) const;
   /// Saves the `output_files`, or the changes of a job that ran `here`, in a local directory. Returns their paths.
   std::vector<std::string> download(const std::string& directory) const;
+  /// Merges the changes of a job that ran `here` into the folder that it was sent from.
+  std::vector<std::string> download() const { return fetch(json::object()); }
+
+  /// Returns the `settings`, `variables`, `inputs` and `results` in which another job differs. With `patch`, they
+  /// include the changed lines of text files.
+  json diff(const job& other, bool patch = false) const;
+  /// Compares the job with a local folder.
+  json diff(const std::string& directory, bool patch = false) const;
 
  private:
   friend class service;
   job(session grid, std::string id, json request);
   std::string route(const std::string& rest) const;
   void act(const std::string& action, const json& body = json::object()) const;
+  std::vector<std::string> fetch(const json& body) const;
+  json compare(const json& body) const;
 
   session session_;
   std::shared_ptr<std::string> id_;
@@ -115,6 +127,10 @@ class service {
   job get_job(const std::string& id) const;
   /// Returns the ids of the grid's unfinished jobs, newest first.
   std::vector<std::string> list() const;
+  /// Returns your ended jobs whose files have not been fetched, oldest first.
+  std::vector<job> unfetched() const;
+  /// Returns the `job` that wrote a local file, its `changedInputs`, and whether it `isCurrent`.
+  json origin(const std::string& path) const;
 
  private:
   session session_;

@@ -7,10 +7,14 @@ from ._job import Job, JobFile, JobStatus, StartEstimate
 from ._objects import Objects, SharedObject, Transaction
 from ._options import JobOptions
 from ._topics import Change, Message, Subscription, Topic
+from ._trace import Comparison, FileChange, FileOrigin, SettingChange
 from ._tunnel import Tunnel
 
 __all__ = [
     "Change",
+    "Comparison",
+    "FileChange",
+    "FileOrigin",
     "Grid",
     "Grids",
     "Job",
@@ -24,6 +28,7 @@ __all__ = [
     "PlacementError",
     "RemoteError",
     "RoostError",
+    "SettingChange",
     "SharedObject",
     "StartEstimate",
     "Subscription",

@@ -13,6 +13,7 @@ from ._locate import locate
 from ._objects import Objects
 from ._options import JobOptions, submission
 from ._topics import Topic
+from ._trace import FileOrigin, origin_from
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -86,14 +87,29 @@ class Grid:
         return Job(self.api, self.api.get(f"/jobs/{segment(str(id))}")["id"], is_found=True)
 
     def list_jobs(
-        self, *, all: bool = False, labels: Mapping[str, str] | None = None, node: str | None = None
+        self, *, all: bool = False, labels: Mapping[str, str] | None = None, node: str | None = None, runs: bool = False
     ) -> list[JobStatus]:
-        """Lists unfinished jobs or, with `all`, finished ones too. `node` is a machine's name or id."""
+        """Lists unfinished jobs or, with `all`, finished ones too. `node` is a machine's name or id.
+
+        `runs` adds the command, folder and branch of your own jobs, as `details["run"]`.
+        """
         label = ",".join(f"{name}={quote(value, safe='')}" for name, value in (labels or {}).items())
-        reply = self.api.get("/jobs", all=all, label=label or None, node=node, placedOn=True)
+        reply = self.api.get("/jobs", all=all, label=label or None, node=node, runs=runs, placedOn=True)
         if reply["unreached"] or reply.get("isDegraded") or not reply["isWhole"]:
             log.warning("roost: the list of jobs may be incomplete; `roost ps` says why")
         return [status_from(job) for job in reply["jobs"]]
+
+    def unfetched(self) -> list[Job]:
+        """Returns your ended jobs whose files have not been fetched, oldest first."""
+        jobs = [job.details for job in self.list_jobs(all=True, runs=True)]
+        # Only the caller's newest jobs have `run`.
+        caller = next((job["owner"] for job in jobs if "run" in job), None)
+        own = [job for job in reversed(jobs) if job["owner"] == caller and "endedAtMs" in job and "parent" not in job]
+        return [Job(self.api, job["id"], is_found=True) for job in own if _is_unfetched(job.get("results"))]
+
+    def origin(self, path: str | os.PathLike[str]) -> FileOrigin:
+        """Names the run that wrote a local file, and says whether its inputs have changed since."""
+        return origin_from(self.api.post("/jobs/origin", path=os.path.abspath(path)))
 
     def executor(
         self,
@@ -129,6 +145,10 @@ class Grid:
     def objects_in(self, space: str) -> Objects:
         """Returns the shared objects of a space that was created with `roost space create`."""
         return Objects(self, space)
+
+
+def _is_unfetched(results: Mapping[str, Any] | None) -> bool:
+    return bool(results and results["hasFiles"] and not results["isFetched"] and results["holders"])
 
 
 def _reconnect(address: str | None) -> Grid:

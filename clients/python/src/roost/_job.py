@@ -12,6 +12,7 @@ from typing import Any, Literal
 
 from ._errors import JobFailedError, RoostError, log, retry
 from ._http import Api, segment, without_none
+from ._trace import Comparison, comparison_from
 from ._tunnel import Tunnel
 
 Stream = Literal["stdout", "stderr", "both"]
@@ -141,14 +142,35 @@ class Job:
         return self._api.request("GET", f"{self._route}/files/{path}", query={"unit": unit}).read()
 
     def download(
-        self, to: str | os.PathLike[str] | None = None, *, paths: Sequence[str] | None = None, force: bool = False
+        self,
+        to: str | os.PathLike[str] | None = None,
+        *,
+        paths: Sequence[str] | None = None,
+        force: bool = False,
+        wait: bool = False,
     ) -> None:
-        """Fetches results like `roost get`. `to` defaults to the folder of a job that has `here=True`."""
+        """Fetches results like `roost get`. `to` defaults to the folder of a job that has `here=True`.
+
+        With `wait`, it first waits for the job to end, in any state.
+        """
+        if wait:
+            self.wait(check=False, download=False)
         body = without_none({"to": None if to is None else os.path.abspath(to), "paths": paths, "force": force})
         # `os.umask` reads the mask only by changing it, for all threads.
         query = {"umask": subprocess.check_output("umask", shell=True, text=True).strip()}
         for warning in self._api.request("POST", f"{self._route}/download", query=query, body=body).json()["warnings"]:
             log.warning("roost: %s", warning)
+
+    def diff(
+        self, other: Job | str | None = None, *, directory: str | os.PathLike[str] | None = None, patch: bool = False
+    ) -> Comparison:
+        """Compares the job with `other`, or else with `directory`, by default its own folder.
+
+        `patch` adds the changed lines of text files.
+        """
+        other_id = other.id if isinstance(other, Job) else other
+        folder = None if directory is None else os.path.abspath(directory)
+        return comparison_from(self._api.post(f"{self._route}/diff", other=other_id, directory=folder, patch=patch))
 
     def tunnel(self, port: int, *, unit: int = 0, local_port: int = 0) -> Tunnel:
         """Forwards a local port to a port on the running job's `localhost`."""

@@ -58,6 +58,9 @@ class JobOptions(TypedDict, total=False):
     inputs: Sequence[str | os.PathLike[str]]
     outputs: Sequence[str]
 
+    #: Puts each element's results in `results/ITEM` in the folder, instead of merging them.
+    results: str | os.PathLike[str]
+
     # These travel next to the description.
     directory: str | os.PathLike[str]
     files: Mapping[str, str | bytes]
@@ -76,6 +79,7 @@ _NESTED = {
     "here": ("stage", "here"),
     "inputs": ("stage", "in"),
     "outputs": ("stage", "out"),
+    "results": ("labels", "roost/results"),
 }
 
 
@@ -97,6 +101,8 @@ def submission(description: Mapping[str, Any], options: Mapping[str, Any]) -> di
     for name, (group, field) in _NESTED.items():
         if name in given:
             job.setdefault(group, {})[field] = given[name]
+    if "results" in given:
+        job.setdefault("stage", {})["here"] = "copy"
     if isinstance(indexes := options.get("array"), range) and indexes:
         job["array"] = f"{indexes[0]}-{indexes[-1]}:{indexes.step}"
     if job.get("env-from") == "active":

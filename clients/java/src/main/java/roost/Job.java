@@ -158,9 +158,37 @@ public final class Job {
 
   /** Saves the output files, or the changes of a job that ran {@code here}, in a local directory. */
   public List<Path> download(Path directory) {
-    Json reply = session.call("POST", route("/download"), Map.of("to", directory.toAbsolutePath().toString()));
+    return fetch(Map.of("to", directory.toAbsolutePath().toString()));
+  }
+
+  /** Merges the changes of a job that ran {@code here} into the folder that it was sent from. */
+  public List<Path> download() {
+    return fetch(Map.of());
+  }
+
+  /**
+   * Returns the {@code settings}, {@code variables}, {@code inputs} and {@code results} in which another job differs.
+   * With {@code patch}, they include the changed lines of text files.
+   */
+  public Json diff(Job other, boolean patch) {
+    return compare(Map.of("other", other.getJobId(), "patch", patch));
+  }
+
+  /** Compares the job with a local folder. */
+  public Json diff(Path directory, boolean patch) {
+    return compare(Map.of("directory", directory.toAbsolutePath().toString(), "patch", patch));
+  }
+
+  private List<Path> fetch(Map<String, ?> body) {
+    Json reply = session.call("POST", route("/download"), body);
     Session.warn(reply.get("warnings"));
     return reply.get("files").column("path").stream().map(Path::of).toList();
+  }
+
+  private Json compare(Map<String, ?> body) {
+    Json reply = session.call("POST", route("/diff"), body);
+    Session.warn(reply.get("omissions"));
+    return reply;
   }
 
   private void act(String action) {

@@ -13,6 +13,7 @@ public final class JobDescription {
   private Path directory = Path.of("");
   private Map<String, String> secrets = Map.of();
   private List<String> hosts = List.of();
+  private String results;
   private long totalMemoryMiB;
 
   public JobDescription(String executable, String... arguments) {
@@ -91,6 +92,12 @@ public final class JobDescription {
     return field("stage", Map.of("out", List.of(patterns)));
   }
 
+  /** Runs an array in a copy of the local folder, and puts each element's results in {@code path/ITEM} there. */
+  public JobDescription resultsDirectory(String path) {
+    results = path;
+    return this;
+  }
+
   /** Names the volumes that the job's programs may open. */
   public JobDescription volumes(String... names) {
     return field("volumes", List.of(names));
@@ -111,6 +118,9 @@ public final class JobDescription {
     Json job = fields;
     if (totalMemoryMiB != 0) {
       job = with(job, "memory", (totalMemoryMiB << 20) / Math.max(1, job.get("nodes").orElse(1).asLong()));
+    }
+    if (results != null) {
+      job = with(with(job, "labels", Map.of("roost/results", results)), "stage", Map.of("here", "copy"));
     }
     if (!hosts.isEmpty()) {
       String named = hosts.stream().map(host -> "Name == " + Json.of(host)).collect(Collectors.joining(" || "));

@@ -1,6 +1,11 @@
 package roost;
 
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 
 /** Creates and finds jobs. */
 public final class JobService {
@@ -29,10 +34,38 @@ public final class JobService {
 
   /** Returns the ids of the grid's unfinished jobs, newest first. */
   public List<String> list() {
-    Json reply = session.get("/jobs?limit=20000");
+    return jobsFrom("/jobs?limit=20000").column("id");
+  }
+
+  /** Returns your ended jobs whose files have not been fetched, oldest first. */
+  public List<Job> unfetched() {
+    List<Json> jobs = jobsFrom("/jobs?limit=20000&all=true&runs=true").asList();
+    // Only the caller's newest jobs have `run`.
+    Optional<Json> caller = jobs.stream().filter(job -> !job.get("run").isNull()).findFirst();
+    List<Job> found = new ArrayList<>();
+    for (Json job : jobs) {
+      boolean isOwn = caller.isPresent() && job.get("owner").equals(caller.get().get("owner"));
+      Json results = job.get("results");
+      if (!isOwn || !job.get("parent").isNull() || job.get("endedAtMs").isNull() || results.isNull()) continue;
+      boolean hasFiles = results.get("hasFiles").asBoolean() && !results.get("holders").asList().isEmpty();
+      if (hasFiles && !results.get("isFetched").asBoolean()) found.add(new Job(session, job.get("id").asString(), null));
+    }
+    Collections.reverse(found);
+    return found;
+  }
+
+  /** Returns the {@code job} that wrote a local file, its {@code changedInputs}, and whether it {@code isCurrent}. */
+  public Json origin(Path file) {
+    Json reply = session.call("POST", "/jobs/origin", Map.of("path", file.toAbsolutePath().toString()));
+    Session.warn(reply.get("omissions"));
+    return reply;
+  }
+
+  private Json jobsFrom(String path) {
+    Json reply = session.get(path);
     if (!reply.get("isWhole").asBoolean() || !reply.get("unreached").asList().isEmpty()) {
       Session.warn(Json.of(List.of("the job list may be incomplete")));
     }
-    return reply.get("jobs").column("id");
+    return reply.get("jobs");
   }
 }
