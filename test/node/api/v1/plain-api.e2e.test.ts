@@ -188,7 +188,7 @@ test('the OpenAPI document has every local route, with unique names and nothing 
     return callers.includes('owner') && !item
   })
   const internal =
-    /^\w+ \/(console|xfs\/(objects|recalls|.*\/mount\/)|aem\/(folders|units|result-backups|jobs\/\{id\}\/checkpoints))/
+    /^PUT \/upgrade$|^\w+ \/(console|upgrade\/(packages|download)$|xfs\/(objects|recalls|.*\/mount\/)|aem\/(folders|units|result-backups|jobs\/\{id\}\/checkpoints))/
   expect(missing.map(([route]) => route).filter((route) => !internal.test(route))).toEqual([])
 })
 
