@@ -34,7 +34,8 @@ export interface NetworkOptions {
  */
 export class Network {
   readonly connections: Connections | undefined
-  readonly uplinks: Uplinks | undefined
+  /** The nodes' uplinks, unless they are unlimited. */
+  uplinks: Uplinks | undefined
   readonly #rng: RngStream
   readonly #roster: Roster
   readonly #seed: number

@@ -32,6 +32,7 @@ export function assumptionsOf(scenario: Scenario, settings: GivenSettings): stri
     queries !== undefined && !changes && 'Attributes never change.',
     moduleFileOf(protocol) !== undefined &&
       'A protocol module declares its own state per node. All other costs are measured.',
+    uplink !== 'unlimited' && queries !== undefined && 'The grid has grown and settled before its uplinks are limited.',
     connections !== 'tcp' && lookups === undefined && 'Connections need no handshake.',
     `${uplink === 'unlimited' ? 'Bandwidth' : 'Downlinks'} and CPU time are unlimited, and no node is behind NAT.`,
   ]

@@ -8,6 +8,7 @@
  * signed, as roost's are, but nothing else resists attackers.
  */
 import { type PeerId, pick, type Protocol, shuffle } from '../../../overlay/env/index.ts'
+import { BoundedMap } from '../../../overlay/index.ts'
 import { ignoreEvents } from '../../engine/index.ts'
 import { Confirmations } from '../confirmations.ts'
 import type { DiscoveryProtocol, FindRequest, Found, NodeContext } from '../protocol.ts'
@@ -22,12 +23,14 @@ const PARAMETERS = {
   probeMs: { default: 2_000, min: 200, max: 600_000 },
   batchMs: { default: 1_000, min: 1, max: 60_000 },
   exchangeMs: { default: 10_000, min: 500, max: 3_600_000 },
+  resendMs: { default: 0, min: 0, max: 600_000 },
 }
 type Parameters = Readonly<Record<keyof typeof PARAMETERS, number>>
 
 /** A new node asks its seeds at this interval. If none has a table after `JOIN_COUNT_MAX` attempts, it starts its own. */
 const JOIN_MS = 500
 const JOIN_COUNT_MAX = 20
+const SERVED_COUNT_MAX = 64
 /** The number of members that a node has declared dead and still tries to reach, which heals partitions. */
 const LOST_COUNT_MAX = 8
 /** Carries no calls. It supplies the clock on which confirmations wait. */
@@ -68,6 +71,8 @@ class FullMembership implements Protocol<FullMessage, FullTimer, never> {
   readonly #parameters: Parameters
   readonly #broadcast: Broadcast
   readonly #prober: Prober
+  /** When each of the latest new nodes was sent the table. */
+  readonly #servedMs = new BoundedMap<PeerId, number>(SERVED_COUNT_MAX)
   #own: Entry
   #hasJoined = false
   #joinCount = 0
@@ -105,8 +110,7 @@ class FullMembership implements Protocol<FullMessage, FullTimer, never> {
   receive(from: PeerId, message: FullMessage, env: FullEnv): void {
     switch (message.type) {
       case 'join':
-        if (this.#hasJoined) env.send(from, { type: 'table', records: this.#table.members(), dead: [] })
-        return
+        return this.#sendTable(from, env)
       case 'table':
         this.#apply(message, from, env)
         return this.#finishJoining(env)
@@ -141,6 +145,13 @@ class FullMembership implements Protocol<FullMessage, FullTimer, never> {
     if (this.#hasJoined || seeds.length === 0 || this.#joinCount === JOIN_COUNT_MAX) return this.#finishJoining(env)
     env.send(seeds[this.#joinCount++ % seeds.length]!, { type: 'join' })
     env.wakeAfter(JOIN_MS, { type: 'join' })
+  }
+
+  /** Sends the table, but not again within `resendMs`. A repeated request may mean loss, or only a slow uplink. */
+  #sendTable(to: PeerId, env: FullEnv): void {
+    if (!this.#hasJoined || env.nowMs - (this.#servedMs.get(to) ?? -Infinity) < this.#parameters.resendMs) return
+    this.#servedMs.set(to, env.nowMs)
+    env.send(to, { type: 'table', records: this.#table.members(), dead: [] })
   }
 
   #finishJoining(env: FullEnv): void {

@@ -133,8 +133,8 @@ export class DiscoveryRun extends QueryRun<DiscoveryGrid> {
   }
 }
 
-/** The last cycles of churn, whose failures are not timed. Nearly all detections take less. */
-const UNTIMED_CYCLES = 4
+/** The last cycles of churn, whose failures are not timed. They last about twice the median detection time. */
+const UNTIMED_CYCLES = 5
 
 /** Growth parameters that model a grid that people join at their own pace. */
 export const GROWTH = { growthShare: 0.3, settleCycles: 12 }

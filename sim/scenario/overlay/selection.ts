@@ -59,14 +59,25 @@ async function playSelection(context: ScenarioContext): Promise<Sections> {
 
 /**
  * Builds a settled grid that runs the protocol chosen with `--protocol`. Its size defaults to the number of nodes that are
- * up when the run starts.
+ * up when the run starts. Uplinks are limited only once it has settled, because hundreds of its nodes start at once.
  */
 export async function startDiscovery(context: ScenarioContext, nodesCount = startCount(context)): Promise<QueryRun> {
-  const { protocol = 'roost', population, cycles } = context.settings
+  const { population, cycles } = context.settings
   if (population === undefined || cycles === undefined)
     throw new RoostError('USAGE', 'startDiscovery needs the settings population and cycles', {
       hint: "add ...DISCOVERY_SETTINGS to the scenario's settings",
     })
+  const { network } = context.simulation
+  const { uplinks } = network
+  const { uplink: _limit, ...unlimited } = context.network ?? {}
+  network.uplinks = undefined
+  const run = await settle({ ...context, network: unlimited }, nodesCount)
+  network.uplinks = uplinks
+  return run
+}
+
+async function settle(context: ScenarioContext, nodesCount: number): Promise<QueryRun> {
+  const { protocol = 'roost' } = context.settings
   if (protocol === 'roost') return await DiscoveryRun.begin(context, nodesCount)
   const grid = new ProtocolGrid(context, protocol)
   const { settleCycles = SETTLE_CYCLES } = protocol.definition

@@ -78,18 +78,17 @@ export async function savedTables(
 }
 
 async function parametersOf(
-  { simulation, nodesCount, settings, network: { uplink } = {} }: ScenarioContext,
+  { simulation, nodesCount, settings }: ScenarioContext,
   { network }: Reuse,
 ): Promise<GrowthParameters> {
   const tuning = digestOf(settings.tuning ?? tuningFor())
   const machines = Array.from({ length: nodesCount }, (_, index) => digestOf(settings.population!.machine(index)))
-  const limits = uplink ? ` --uplink ${uplink.bitsPerSecond}bit --buffer ${uplink.bufferBytes}` : ''
   return {
     nodes: `${nodesCount} nodes`,
     seed: `--seed ${simulation.seed}`,
     latency: `--latency ${network.latency}`,
     loss: `--loss ${network.lossShare}`,
-    connections: `--connections ${simulation.network.connections ? 'tcp' : 'instant'}${limits}`,
+    connections: `--connections ${simulation.network.connections ? 'tcp' : 'instant'}`,
     population: `a --population with checksum ${digestOf(machines)}`,
     protocols: `revision ${await protocolRevision()} of roost's protocols${tuning === digestOf(tuningFor()) ? '' : ` with parameters of checksum ${tuning}`}`,
   }
