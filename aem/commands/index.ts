@@ -8,7 +8,7 @@ import { registerResults, resultActions } from './results/index.ts'
 import { registerSlurm } from './slurm/index.ts'
 import { registerStatus, statusActions } from './status/index.ts'
 import { registerTes } from './tes/index.ts'
-import { registerTrace } from './trace/index.ts'
+import { registerTrace, traceActions } from './trace/index.ts'
 
 export { submitFromDirectory } from '../client/index.ts'
 export { activeReference } from '../protocol/index.ts'
@@ -36,4 +36,5 @@ export const consoleActions: Readonly<Record<string, ConsoleAction>> = {
   ...launchActions,
   ...resultActions,
   ...statusActions,
+  ...traceActions,
 }

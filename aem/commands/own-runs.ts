@@ -12,7 +12,7 @@ import { userIdOf } from './job-filters.ts'
 /** Tells the user's runs apart: by what each ran, and by the project that it came from. */
 
 /** How many of the newest jobs are described. Each costs a signed request. */
-const DESCRIBED_COUNT_MAX = 200
+export const DESCRIBED_COUNT_MAX = 200
 /** How long a list waits for descriptions. Without one, it still shows the job. */
 const WAIT_MS = 5_000
 
@@ -22,13 +22,26 @@ export type Runs = Map<string, JobSummary['run']>
 export async function withRuns(context: CommandContext, list: JobList, known: Runs = new Map()): Promise<JobList> {
   const user = list.jobs.length > 0 ? await ownIdOf(context) : undefined
   const own = list.jobs.filter(({ owner, reserved }) => owner === user && !reserved).slice(0, DESCRIBED_COUNT_MAX)
+  await describeRuns(
+    context,
+    own.filter(({ id, isStale }) => !known.has(id) && !isStale),
+    known,
+  )
+  return { ...list, jobs: list.jobs.map((job) => (known.has(job.id) ? { ...job, run: known.get(job.id) } : job)) }
+}
+
+/** Adds the descriptions of some of the user's jobs to `known`, apart from those that cannot be read in time. */
+export async function describeRuns(
+  context: CommandContext,
+  jobs: readonly Pick<JobSummary, 'id' | 'name'>[],
+  known: Runs,
+): Promise<void> {
   const signal = AbortSignal.any([context.signal, AbortSignal.timeout(WAIT_MS)])
   const hurried = {
     ...context,
     fetch: ((url, init) => context.fetch(url, { ...init, signal })) as typeof context.fetch,
   }
-  const unknown = own.filter(({ id, isStale }) => !known.has(id) && !isStale)
-  await forEachUntilFailure(unknown, REQUESTS_AT_ONCE, async ({ id, name }) => {
+  await forEachUntilFailure(jobs, REQUESTS_AT_ONCE, async ({ id, name }) => {
     const { description, sealed, branch } = (await signedJob(hurried, id).catch(() => undefined)) ?? {}
     if (!description || sealed !== undefined) return
     const command = commandText(description.run)
@@ -39,7 +52,6 @@ export async function withRuns(context: CommandContext, list: JobList, known: Ru
       branch,
     })
   })
-  return { ...list, jobs: list.jobs.map((job) => (known.has(job.id) ? { ...job, run: known.get(job.id) } : job)) }
 }
 
 /** Returns the user's member id, or undefined if nobody is logged in. */

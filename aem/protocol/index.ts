@@ -481,7 +481,14 @@ export {
   type PrivateJob,
   type Standing,
 } from './custody/index.ts'
-export { awaitsFetch, EXPIRY_NOTICE_MS, type Remainder, type ResultKeeper, type ResultStatus } from './custody/index.ts'
+export {
+  awaitsFetch,
+  EXPIRY_NOTICE_MS,
+  hasUnfetchedResults,
+  type Remainder,
+  type ResultKeeper,
+  type ResultStatus,
+} from './custody/index.ts'
 export {
   countUnits,
   differenceOf,

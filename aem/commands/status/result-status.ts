@@ -1,5 +1,5 @@
 import { durationText, timeText } from '../../../lib/terminal/index.ts'
-import { EXPIRY_NOTICE_MS, isFinal } from '../../protocol/index.ts'
+import { EXPIRY_NOTICE_MS, hasUnfetchedResults } from '../../protocol/index.ts'
 import type { JobList, JobSummary } from '../../service/index.ts'
 import { shortId, type Names } from '../../client/index.ts'
 
@@ -22,10 +22,8 @@ export function riskText(status: ResultStatus | undefined): string {
 }
 
 /** Like `riskText`, and says if the user's own results are still to be fetched. */
-export function fetchText({ results, run, state }: JobSummary): string {
-  const isWaiting =
-    run !== undefined && isFinal(state) && results?.hasFiles && !results.isFetched && results.holders.length > 0
-  return [isWaiting && 'unfetched', riskText(results)].filter(Boolean).join(', ')
+export function fetchText(job: JobSummary): string {
+  return [job.run && hasUnfetchedResults(job) && 'unfetched', riskText(job.results)].filter(Boolean).join(', ')
 }
 
 /** Says where a job's results are, and for how long. */

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { CommandContext } from '../../../overlay/contract/index.ts'
+import type { CommandContext, ConsoleAction } from '../../../overlay/contract/index.ts'
 import { examples, forViewing, JOB } from '../arguments.ts'
 import type { DiffOptions } from './commands.ts'
 
@@ -25,4 +25,11 @@ export function registerTrace(program: Command, context: CommandContext): void {
     .action(async (file: string, options: DiffOptions) =>
       (await import('./commands.ts')).origin(await forViewing(context), file, options),
     )
+}
+
+/** The web console's counterparts of `ps`, `diff` and `origin`. */
+export const traceActions: Readonly<Record<string, ConsoleAction>> = {
+  runs: async (context, request) => (await import('./web-runs.ts')).runsForPage(context, request),
+  diff: async (context, request) => (await import('./web-runs.ts')).diffForPage(context, request),
+  history: async (context, request) => (await import('./web-history.ts')).historyForPage(context, request),
 }

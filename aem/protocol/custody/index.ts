@@ -8,4 +8,10 @@ export { planCustody, type CustodyNodes, type CustodyPlan, type Standing, type W
 export { ResultKeeper, type Remainder, type ShedOptions } from './result-keeper.ts'
 export { ResultRegistrar, type RegisteredJob } from './result-registrar.ts'
 export { ResultRepair } from './result-repair.ts'
-export { awaitsFetch, EXPIRY_NOTICE_MS, resultStatusOf, type ResultStatus } from './result-status.ts'
+export {
+  awaitsFetch,
+  EXPIRY_NOTICE_MS,
+  hasUnfetchedResults,
+  resultStatusOf,
+  type ResultStatus,
+} from './result-status.ts'

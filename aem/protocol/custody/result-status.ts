@@ -4,6 +4,8 @@ import {
   countUnits,
   differenceOf,
   hasNoUnits,
+  isFinal,
+  type JobState,
   intersectionOf,
   unionOf,
   type Holding,
@@ -95,4 +97,13 @@ export function resultStatusOf(job: Job, now: Circumstances): ResultStatus | und
 /** Returns whether a job has files that its owner has not fetched, and that some node was still meant to keep at `wallMs`. */
 export function awaitsFetch(record: ResultRecord | undefined, wallMs: number): boolean {
   return record?.hasFiles === true && !record.isFetched && record.holdings.some(({ untilMs }) => untilMs > wallMs)
+}
+
+/** Returns whether a listed job has ended with files that its owner has not fetched, and still can. */
+export function hasUnfetchedResults(job: {
+  readonly state: JobState
+  readonly results?: Pick<ResultStatus, 'hasFiles' | 'isFetched' | 'holders'> | undefined
+}): boolean {
+  const { state, results } = job
+  return isFinal(state) && results !== undefined && results.hasFiles && !results.isFetched && results.holders.length > 0
 }

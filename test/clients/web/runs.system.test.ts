@@ -1,10 +1,11 @@
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import type { Machine } from '../../support/machine.ts'
 import { gridOf, type Member } from '../../support/machines.ts'
-import { hasChromium, openConsole, type ConsoleBrowser } from './browser.ts'
+import { hasChromium, HOSTILE, openConsole, type ConsoleBrowser } from './browser.ts'
 
 const CONFIG = 'software: []\nplugins: { aem: { users: false, cores: 4 } }'
 
@@ -127,5 +128,57 @@ describe.skipIf(!hasChromium)('runs in the console', () => {
     // This failure comes in the same answer as the array's would.
     await see('control failed')
     expect(await page.getByRole('link', { name: `${name} failed` }).count()).toBe(0)
+  })
+
+  test('runs are told apart, compared, and found by a file that they wrote', async () => {
+    const cwd = join(machine.home, 'thesis')
+    mkdirSync(cwd)
+    execFileSync('git', ['init', '-q', '-b', 'tuning'], { cwd })
+    execFileSync('git', ['-c', 'user.name=a', '-c', 'user.email=a@b', 'commit', '-qm', 'x', '--allow-empty'], { cwd })
+    const run = async (rate: string, note: string, ...flags: string[]): Promise<void> => {
+      writeFileSync(join(cwd, 'train.sh'), `# ${note}\necho "loss at $2" >loss.txt\n`)
+      const words = ['--here', ...flags, '--env', `RATE=${rate}`, '--', 'sh', 'train.sh', '--lr', rate]
+      expect(await machine.runWith({ cwd }, 'run', ...words)).toMatchObject({ status: 0 })
+    }
+    await run('0.1', 'first')
+    await run('0.2', HOSTILE, '--detach')
+
+    await ui.goto('/jobs')
+    await button('My runs').click()
+    await page.getByLabel('Search jobs').fill('thesis')
+    const row = (rate: string): Locator => rows('Jobs').filter({ hasText: `sh train.sh --lr ${rate}` })
+    await see(/^unfetched$/, row('0.2'))
+    await see(/^fetched$/, row('0.1'))
+    for (const text of ['thesis', 'tuning']) await see(text, row('0.1'))
+    const [first, second] = await Promise.all(
+      ['0.1', '0.2'].map(async (rate) => (await row(rate).getByRole('link').getAttribute('href'))!.slice(6, 16)),
+    )
+    await page.getByLabel('Select all').check()
+    await ui.checkAccessibility()
+
+    await page.getByRole('link', { name: 'Compare' }).click()
+    const card = (title: string): Locator => page.locator('.card', { has: page.getByRole('heading', { name: title }) })
+    await see('+ sh train.sh --lr 0.2', card('Command and settings'))
+    await see('- 0.1', card('Variables'))
+    await see(`+# ${HOSTILE}`, card('Input files'))
+    await see('-loss at 0.1', card('Results'))
+    await ui.checkAccessibility()
+
+    await page.getByRole('link', { name: 'Open' }).last().click()
+    await page.getByRole('tab', { name: 'Results' }).click()
+    await page.getByRole('link', { name: 'loss.txt' }).click()
+    await page.getByRole('link', { name: 'History' }).click()
+    const versions = page.getByRole('list', { name: 'Versions' }).getByRole('listitem')
+    const texts = [expect.stringMatching(`^${second}.*changed.*--lr 0.2`), expect.stringMatching(`^${first}.*--lr 0.1`)]
+    await expect.poll(() => versions.allTextContents()).toEqual(texts)
+
+    const choose = (name: string, buffer: Buffer): Promise<void> =>
+      page.getByLabel('Choose a file').setInputFiles({ name, mimeType: 'text/plain', buffer })
+    await choose('renamed.txt', readFileSync(join(cwd, 'loss.txt')))
+    await see(`Run ${first} wrote this file, as loss.txt`)
+    await see('train.sh', card(`1 input changed since run ${first}`))
+    await ui.checkAccessibility()
+    await choose('loss.txt', Buffer.from('edited'))
+    await see('Your file is none of these versions')
   })
 })

@@ -1,4 +1,10 @@
-import { isFinal, newestGroups, type ElementGroup, type JobState } from '../../../../../aem/protocol/index.ts'
+import {
+  hasUnfetchedResults,
+  isFinal,
+  newestGroups,
+  type ElementGroup,
+  type JobState,
+} from '../../../../../aem/protocol/index.ts'
 import type { Job, JobSummary } from '../../../../../aem/service/index.ts'
 import { formatCount } from '../../../lib/format.ts'
 
@@ -51,6 +57,7 @@ export function asOneJob(whole: WholeArray): ListedJob {
     name: first.name,
     labels: first.labels,
     unitsCount: first.unitsCount,
+    results: (runs.find(hasUnfetchedResults) ?? first).results,
     state,
     status: active?.status ?? state,
     reason: active && active.status !== 'running' ? active.reason : `${progressText(elements)}, in ${runs.length} runs`,

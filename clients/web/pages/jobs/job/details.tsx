@@ -3,7 +3,7 @@ import { useMemo } from 'preact/hooks'
 import { commandText, cpuMsOf, scriptOf } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { formatBytes, formatDuration, formatTime, href, plural, type Roster } from '../../../lib/index.ts'
-import { Card, CopyButton, Facts, Table, type Column } from '../../../ui/index.ts'
+import { Button, Card, CopyButton, Facts, Table, type Column } from '../../../ui/index.ts'
 import { Elapsed } from '../common/index.ts'
 import { Source } from './source.tsx'
 
@@ -14,6 +14,7 @@ interface Props {
 
 export function Details({ job, names }: Props): JSX.Element {
   const labels = Object.entries(job.labels).map((pair) => pair.join('='))
+  const directory = job.description?.stage.directory
   return (
     <div class="grid">
       <Card title="Details">
@@ -34,6 +35,8 @@ export function Details({ job, names }: Props): JSX.Element {
             job.startedAtMs !== undefined && ['Run time', <Elapsed period={job} />],
             job.attempt > 1 && ['Attempts', job.attempt],
             job.exitCode !== undefined && ['Exit status', String(job.exitCode)],
+            directory !== undefined && ['Folder', directory],
+            job.branch !== undefined && ['Git branch', job.branch],
             job.commit !== undefined && [
               'Git commit',
               <span class="mono">{job.commit.replace(/(?<=^.{12})\w+/, '')}</span>,
@@ -51,7 +54,16 @@ export function Details({ job, names }: Props): JSX.Element {
           ]}
         />
       </Card>
-      <Card title="Request">
+      <Card
+        title="Request"
+        actions={
+          job.description && (
+            <Button small href={href(['jobs', 'compare'], { to: job.id })}>
+              Compare with…
+            </Button>
+          )
+        }
+      >
         {job.sealed !== undefined && <p class="muted">The command cannot be shown: {job.sealed}.</p>}
         {job.description ? (
           <Request description={job.description} />

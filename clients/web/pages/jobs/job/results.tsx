@@ -4,7 +4,7 @@ import type { ListedFile, ResultsReply } from '../../../../../aem/commands/resul
 import { isFinal, parseUnitId } from '../../../../../aem/protocol/index.ts'
 import type { Job } from '../../../../../aem/service/index.ts'
 import { listText } from '../../../../../overlay/index.ts'
-import { api, formatBytes, plural, useParam, useQuery, useRoster, withQuery } from '../../../lib/index.ts'
+import { api, formatBytes, href, plural, useParam, useQuery, useRoster, withQuery } from '../../../lib/index.ts'
 import {
   Button,
   Card,
@@ -57,7 +57,7 @@ const COLUMNS: Column<ListedFile>[] = [
   },
 ]
 
-export function Results({ job: { id, state, status } }: { readonly job: Job }): JSX.Element {
+export function Results({ job: { id, state, status, description } }: { readonly job: Job }): JSX.Element {
   const [search, setSearch] = useParam('file')
   const [previewed, setPreviewed] = useParam('preview')
   const query = useQuery(`results ${id} ${status}`, {
@@ -103,7 +103,9 @@ export function Results({ job: { id, state, status } }: { readonly job: Job }): 
           <p class="small muted">
             To fetch them from a terminal, run <code>roost get --all {shortJobId(id)}</code>.
           </p>
-          {shown && <ResultDialog file={shown} onClose={() => setPreviewed('')} />}
+          {shown && (
+            <ResultDialog file={shown} folder={description?.stage.directory} onClose={() => setPreviewed('')} />
+          )}
         </div>
       )}
     </Loaded>
@@ -132,13 +134,22 @@ function NoFiles({
   )
 }
 
-function ResultDialog({ file, onClose }: { readonly file: ListedFile; readonly onClose: () => void }): JSX.Element {
+interface DialogProps {
+  readonly file: ListedFile
+  readonly folder: string | undefined
+  readonly onClose: () => void
+}
+
+function ResultDialog({ file, folder, onClose }: DialogProps): JSX.Element {
   const open = (bytesMax: number, signal: AbortSignal): Promise<Response> =>
     requestFile((path, options) => api.fetch(path, { ...options, signal }), file, bytesMax)
   const action = (
-    <Button variant="primary" icon="download" onClick={() => downloadFile(file)}>
-      Download
-    </Button>
+    <>
+      <Button href={href(['jobs', 'history'], { file: file.name, folder })}>History</Button>
+      <Button variant="primary" icon="download" onClick={() => downloadFile(file)}>
+        Download
+      </Button>
+    </>
   )
   return (
     <Dialog wide title={file.name} onClose={onClose} footer={action}>

@@ -1,11 +1,11 @@
 import type { JSX } from 'preact'
-import { describeEstimate, JOB_STATES } from '../../../../../aem/protocol/index.ts'
+import { describeEstimate, hasUnfetchedResults, JOB_STATES } from '../../../../../aem/protocol/index.ts'
 import type { JobSummary } from '../../../../../aem/service/index.ts'
 import { formatCount, UNKNOWN, type Roster } from '../../../lib/index.ts'
 import { Time, type Column } from '../../../ui/index.ts'
 import { formatAmount } from '../../machines/usage.ts'
 import { progressText } from '../common/whole-array.ts'
-import { activeRunsOf, ArrayBar, Elapsed, shortJobId, StateBadge, type LiveUse } from '../common/index.ts'
+import { activeRunsOf, ArrayBar, Elapsed, folderName, shortJobId, StateBadge, type LiveUse } from '../common/index.ts'
 
 /** Returns the list's columns. A narrow list has none for details, so a running array's bar replaces its state. */
 export function jobColumns(names: Roster, isNarrow: boolean, uses: ReadonlyMap<string, LiveUse>): Column<JobSummary>[] {
@@ -65,6 +65,70 @@ export function jobColumns(names: Roster, isNarrow: boolean, uses: ReadonlyMap<s
       sort: ({ submittedAtMs }) => submittedAtMs,
     },
   ]
+}
+
+/** Returns the columns of the member's own runs, which tell them apart by what they ran and from where. */
+export function runColumns(names: Roster, isNarrow: boolean): Column<JobSummary>[] {
+  const shared = (id: string): Column<JobSummary> =>
+    jobColumns(names, isNarrow, new Map()).find((one) => one.id === id)!
+  const commandOf = ({ run, name, id }: JobSummary): string => run?.command ?? (name.trim() || id)
+  const placeOf = ({ run }: JobSummary): string =>
+    [folderName(run?.directory), run?.branch].filter(Boolean).join(' on ')
+  const noteOf = (job: JobSummary): string => {
+    const name = commandOf(job).includes(job.name) ? '' : job.name
+    const narrow = isNarrow ? [hasUnfetchedResults(job) && 'unfetched', placeOf(job)] : []
+    return [...narrow, name, job.elements && progressText(job.elements)].filter(Boolean).join(' · ')
+  }
+  return [
+    {
+      id: 'command',
+      header: 'Command',
+      grow: 3,
+      minWidth: 150,
+      cell: (job) => <Lines first={commandOf(job)} second={noteOf(job)} />,
+      sort: commandOf,
+    },
+    { ...shared('state'), width: isNarrow ? 116 : 132 },
+    {
+      id: 'folder',
+      header: 'Folder',
+      optional: true,
+      cell: ({ run }) => (run?.directory ? <span title={run.directory}>{folderName(run.directory)}</span> : UNKNOWN),
+      sort: ({ run }) => run?.directory,
+    },
+    {
+      id: 'branch',
+      header: 'Branch',
+      minWidth: 80,
+      optional: true,
+      cell: ({ run }) => run?.branch ?? UNKNOWN,
+      sort: ({ run }) => run?.branch,
+    },
+    {
+      id: 'results',
+      header: 'Results',
+      width: 88,
+      optional: true,
+      cell: (job) =>
+        hasUnfetchedResults(job) ? (
+          'unfetched'
+        ) : (
+          <span class="muted">{job.results?.isFetched ? 'fetched' : UNKNOWN}</span>
+        ),
+      sort: (job) => Number(!hasUnfetchedResults(job)),
+    },
+    shared('id'),
+    shared('submitted'),
+  ]
+}
+
+function Lines({ first, second }: { readonly first: string; readonly second: string | undefined }): JSX.Element {
+  return (
+    <span class="jobs-two-lines" title={second ? `${first}\n${second}` : first}>
+      <span class="truncate">{first}</span>
+      {second && <span class="truncate small muted">{second}</span>}
+    </span>
+  )
 }
 
 /** Shows what a running job uses and has reserved, and what any other job requests. */

@@ -34,7 +34,7 @@ export function inStates(jobs: readonly ListedJob[], states: StateFilter['states
   return states ? jobs.filter(({ state }) => states.includes(state)) : jobs
 }
 
-/** Keeps the jobs in which every word starts the id, or is part of the name, owner, a machine or a `label=value`. */
+/** Keeps the jobs in which every word starts the id, or is part of the name, owner, a machine, a `label=value` or `run`. */
 export function searchJobs(
   jobs: readonly ListedJob[],
   search: string,
@@ -43,10 +43,20 @@ export function searchJobs(
   const words = search.toLowerCase().match(/\S+/g)
   if (!words) return jobs
   return jobs.filter((job) => {
-    const { name, owner, nodes = [], labels } = job
+    const { name, owner, nodes = [], labels, run } = job
     const runs = job.whole?.runs ?? [job]
     const pairs = Object.entries(labels).map((pair) => pair.join('='))
-    const text = [name, names.member(owner), ...nodes.map(names.node), ...pairs].join(' ').toLowerCase()
+    const text = [
+      name,
+      names.member(owner),
+      ...nodes.map(names.node),
+      ...pairs,
+      run?.command,
+      run?.directory,
+      run?.branch,
+    ]
+      .join(' ')
+      .toLowerCase()
     return words.every((word) => runs.some(({ id }) => id.startsWith(word)) || text.includes(word))
   })
 }

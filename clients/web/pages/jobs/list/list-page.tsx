@@ -26,6 +26,7 @@ import {
   Notice,
   Page,
   SearchBox,
+  Segmented,
   Select,
   Table,
   Tabs,
@@ -38,13 +39,18 @@ import {
   liveUseByJob,
   NO_MEMBER,
   shortJobId,
+  useRuns,
   withRerunsJoined,
 } from '../common/index.ts'
 import { BulkActions } from './bulk-actions.tsx'
-import { jobColumns } from './columns.tsx'
+import { jobColumns, runColumns } from './columns.tsx'
 import { inStates, searchJobs, STATE_FILTERS, stateFilterOf, type StateFilter } from './filters.ts'
 
 const PERIODS = [{ value: '', label: 'Any time' }, ...RECENT_PERIODS]
+const VIEWS = [
+  { value: '', label: 'All jobs' },
+  { value: 'runs', label: 'My runs' },
+]
 
 export function ListPage(): JSX.Element {
   const { member } = useSession()
@@ -54,17 +60,24 @@ export function ListPage(): JSX.Element {
   const [user, setUser] = useParam('user')
   const [since, setSince] = useParam('since')
   const [selected, setSelected] = useState<ReadonlySet<string>>(new Set())
+  const [view, setView] = useParam('view')
+  const isMine = view === 'runs' && member !== undefined
   const filter = stateFilterOf(state)
-  const owner = names.members.find(({ id }) => names.member(id) === user)?.id ?? user
+  const owner = isMine ? member.id : (names.members.find(({ id }) => names.member(id) === user)?.id ?? user)
   const query = useJobs(owner, since, filter)
-  const found = useMemo(() => searchJobs(query.data?.jobs ?? [], search, names), [query.data, search, names])
+  const runs = useRuns(isMine ? query.data?.jobs : undefined)
+  const jobs = isMine ? runs : query.data?.jobs
+  const found = useMemo(() => searchJobs(jobs ?? [], search, names), [jobs, search, names])
   const rows = useMemo(() => inStates(found, filter?.states), [found, filter])
   const isNarrow = useStore(isPhone)
-  const top = useQuery<Top>(!isNarrow && rows.some((job) => job.state === 'running') ? '/aem/top' : undefined)
+  const top = useQuery<Top>(
+    !isNarrow && !isMine && rows.some((job) => job.state === 'running') ? '/aem/top' : undefined,
+  )
   const samples = top.error ? undefined : top.data?.nodes
   const columns = useMemo(
-    () => jobColumns(names, isNarrow, liveUseByJob(samples ?? [], submittedIdOf)),
-    [names, isNarrow, samples],
+    () =>
+      isMine ? runColumns(names, isNarrow) : jobColumns(names, isNarrow, liveUseByJob(samples ?? [], submittedIdOf)),
+    [names, isNarrow, isMine, samples],
   )
   const tabs = STATE_FILTERS.map(({ id, label, states }) => ({
     id,
@@ -83,22 +96,38 @@ export function ListPage(): JSX.Element {
     </Button>
   )
   return (
-    <Page title="Jobs" actions={submit}>
+    <Page
+      title="Jobs"
+      actions={
+        <>
+          {member && (
+            <Button icon="file" href="/jobs/history">
+              History of a file
+            </Button>
+          )}
+          {submit}
+        </>
+      }
+    >
       <div class="toolbar">
+        {member && <Segmented label="View" value={isMine ? 'runs' : ''} onChange={setView} options={VIEWS} />}
         <SearchBox
           label="Search jobs"
-          placeholder="Name, ID, machine or label=value"
+          placeholder={isMine ? 'Command, folder, branch or ID' : 'Name, ID, machine or label=value'}
           value={search}
           onChange={setSearch}
         />
-        <Select
-          label="Owner"
-          hideLabel
-          value={owner}
-          onChange={setUser}
-          options={[{ value: '', label: 'All owners' }, ...owners]}
-        />
+        {!isMine && (
+          <Select
+            label="Owner"
+            hideLabel
+            value={owner}
+            onChange={setUser}
+            options={[{ value: '', label: 'All owners' }, ...owners]}
+          />
+        )}
         <Select label="Submitted" hideLabel value={since} onChange={setSince} options={PERIODS} />
+        {chosen.length > 0 && <CompareButton jobs={chosen} />}
         {chosen.length > 0 && <BulkActions jobs={chosen.flatMap(activeRunsOf)} />}
       </div>
       <Tabs label="State" value={filter?.id ?? ''} onChange={setState} tabs={tabs}>
@@ -117,7 +146,11 @@ export function ListPage(): JSX.Element {
                   selected={selected}
                   onSelect={setSelected}
                   empty={
-                    search || state || user || since ? <NoMatches search={search.trim()} /> : <NoJobs list={list} />
+                    search || state || user || since ? (
+                      <NoMatches search={search.trim()} view={view} />
+                    ) : (
+                      <NoJobs list={list} />
+                    )
                   }
                 />
               </Card>
@@ -126,6 +159,20 @@ export function ListPage(): JSX.Element {
         </Loaded>
       </Tabs>
     </Page>
+  )
+}
+
+function CompareButton({ jobs }: { readonly jobs: readonly JobSummary[] }): JSX.Element {
+  const { member } = useSession()
+  const [from, to] = jobs.toSorted((one, other) => one.submittedAtMs - other.submittedAtMs).map(idOf)
+  const canCompare = jobs.length === 2 && jobs.every(({ owner }) => owner === member?.id)
+  return (
+    <Button
+      href={href(['jobs', 'compare'], { from, to })}
+      disabledReason={canCompare ? undefined : 'Select two of your own jobs.'}
+    >
+      Compare
+    </Button>
   )
 }
 
@@ -200,10 +247,10 @@ function Gaps({
   )
 }
 
-function NoMatches({ search }: { readonly search: string }): JSX.Element {
+function NoMatches({ search, view }: { readonly search: string; readonly view: string }): JSX.Element {
   const actions = (
     <div class="row">
-      <Button href={href(['jobs'])}>Clear filters</Button>
+      <Button href={href(['jobs'], { view: view || undefined })}>Clear filters</Button>
       {/^[\da-z]{6,26}(_\d+)?$/i.test(search) && <Button href={href(['jobs', search])}>Open as a job ID</Button>}
     </div>
   )
