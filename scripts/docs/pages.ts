@@ -28,5 +28,8 @@ export function jobExamples(): string[] {
   return globSync('**/*.md', { cwd: pagePath('.') })
     .toSorted()
     .flatMap((name) => readPage(name).match(/(?<=^```yaml\n)[^]*?(?=^```$)/gm) ?? [])
-    .filter((block) => !/^(plugins|ui|packages|files|services|settings|sensors|actions|rules|values|url|scenario):/m.test(block))
+    .filter(
+      (block) =>
+        !/^(plugins|ui|packages|files|services|settings|sensors|actions|rules|values|url|scenario):/m.test(block),
+    )
 }
