@@ -149,6 +149,8 @@ export class FetchReport {
       this.#output.progress(
         `left behind: ${someOf(caches)}, which the job may not have changed; caches and repositories come only with \`roost get ${shortId(id)} PATH\``,
         'warning',
+        // A repository may hold new commits each time.
+        caches.some((name) => name.endsWith('.git')) ? undefined : `left behind ${folder?.directory} ${caches.join()}`,
       )
   }
 
