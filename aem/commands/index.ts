@@ -15,6 +15,7 @@ export { activeReference } from '../protocol/index.ts'
 
 /** Declares the job commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {
+  completions: { job: async (...call) => (await import('./completions.ts')).completeJobs(...call) },
   register(program, given, word) {
     // Declaring all commands takes several per cent of the time of a short job.
     if (word === 'run') return registerRun(program, given)

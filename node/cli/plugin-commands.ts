@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { Plugin } from '../../overlay/contract/index.ts'
+import type { Completion, Plugin } from '../../overlay/contract/index.ts'
 import { asRoostError, RoostError } from '../../overlay/index.ts'
 import { childOf, moveUnderNouns, nounOf, PACKAGE_COMMANDS } from './command-tree.ts'
 import type { Session } from './session.ts'
@@ -22,6 +22,20 @@ export async function addPluginSummaries(program: Command, session: Session): Pr
 export async function addAllPluginCommands(program: Command, session: Session): Promise<void> {
   moveUnderNouns(program)
   await addEach(program, session, (provider) => registerPlugin(program, session, provider))
+}
+
+/** Asks the plugins for the values of a placeholder. */
+export async function pluginCompletions(
+  session: Session,
+  placeholder: string,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<readonly Completion[]> {
+  for (const loaded of await loadPlugins(session)) {
+    const { completions = {} } = ('plugin' in loaded ? await loaded.plugin.commands?.load() : undefined) ?? {}
+    if (Object.hasOwn(completions, placeholder)) return completions[placeholder]!(session, prefix, signal)
+  }
+  return []
 }
 
 /** Calls `add` for each plugin. Warns instead if it failed to load, or has a command's name, which Commander would reject. */

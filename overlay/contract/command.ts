@@ -7,6 +7,15 @@ import type { SignedStatement } from './trust.ts'
 export interface CommandModule {
   /** Declares the commands. If `word` is given, it is the command being run, and the others may be left out. */
   register(program: Command, context: CommandContext, word?: string): void
+  /** Lists the values that a shell offers for arguments of the kinds `job` and `volume`. */
+  readonly completions?: Readonly<
+    Record<string, (context: CommandContext, prefix: string, signal: AbortSignal) => Promise<readonly Completion[]>>
+  >
+}
+
+export interface Completion {
+  readonly word: string
+  readonly about?: string | undefined
 }
 
 /**

@@ -10,6 +10,7 @@ export type {
 export type {
   CommandContext,
   CommandModule,
+  Completion,
   ConsoleAction,
   Keyring,
   MemberContext,

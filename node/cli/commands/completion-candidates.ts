@@ -1,22 +1,16 @@
 import { readdirSync } from 'node:fs'
 import type { Argument, Command, Option } from 'commander'
 import { printableLine } from '../../../lib/terminal/index.ts'
+import type { Completion } from '../../../overlay/contract/index.ts'
 import { readContexts } from '../../config/index.ts'
 import { childOf, documentedChildren } from '../command-tree.ts'
+import { pluginCompletions } from '../plugin-commands.ts'
 import type { Session } from '../session.ts'
 
-export interface Candidate {
-  readonly word: string
-  readonly about?: string | undefined
-}
-
-type Source = (session: Session, prefix: string) => Promise<readonly Candidate[]> | readonly Candidate[]
+type Source = (session: Session, prefix: string) => Promise<readonly Completion[]> | readonly Completion[]
 
 /** A key press must not hang on a daemon that does not answer. */
 const ANSWER_MS_MAX = 5_000
-const JOBS_COUNT_MAX = 50
-/** The length at which `ps` shows ids. */
-const ID_CHARS = 10
 /** The placeholders of values that a command checks itself, and lists in its help. */
 const ENUMERATED = /^(access|engine|format|kind|level|scopes|shell)$/
 /** Other members choose names, and a shell may insert a candidate without quoting it. */
@@ -27,13 +21,13 @@ export async function candidatesFor(
   session: Session,
   program: Command,
   words: readonly string[],
-): Promise<Candidate[]> {
+): Promise<Completion[]> {
   const current = words.at(-1) ?? ''
   const [, flag, value = current] = /^(--[^=]+=)(.*)/s.exec(current) ?? []
   const before = [...words.slice(0, -1), ...(flag ? [flag.slice(0, -1)] : [])]
   if (before.includes('--')) return []
   const { command, option, operandsCount } = positionAfter(program, before)
-  let found: readonly Candidate[]
+  let found: readonly Completion[]
   if (option) found = await valuesOf(session, option, value)
   else if (flag) found = []
   else if (current.startsWith('-')) found = flagsOf(program, command)
@@ -74,7 +68,7 @@ function positionAfter(program: Command, words: readonly string[]): Position {
   return { command, option, operandsCount }
 }
 
-function subcommandsOf(command: Command): Candidate[] {
+function subcommandsOf(command: Command): Completion[] {
   return [
     ...documentedChildren(command).map((child) => ({
       word: child.name(),
@@ -84,7 +78,7 @@ function subcommandsOf(command: Command): Candidate[] {
   ]
 }
 
-function flagsOf(program: Command, command: Command): Candidate[] {
+function flagsOf(program: Command, command: Command): Completion[] {
   const options = [...new Set([...command.options, ...program.options])].filter(({ hidden }) => !hidden)
   return [
     ...options.flatMap(({ long, description }) => (long ? { word: long, about: description } : [])),
@@ -93,7 +87,7 @@ function flagsOf(program: Command, command: Command): Candidate[] {
 }
 
 /** Returns the values of an argument or flag: its choices, or what its placeholder stands for. */
-async function valuesOf(session: Session, slot: Argument | Option, prefix: string): Promise<readonly Candidate[]> {
+async function valuesOf(session: Session, slot: Argument | Option, prefix: string): Promise<readonly Completion[]> {
   const placeholder = 'flags' in slot ? (/[<[](\w+)/.exec(slot.flags)?.[1] ?? '') : slot.name()
   const choices = slot.argChoices ?? (ENUMERATED.test(placeholder) ? choicesIn(slot.description) : undefined)
   if (choices) return choices.map((word) => ({ word }))
@@ -123,24 +117,15 @@ function sourceFor(placeholder: string, slot: Argument | Option): Source | undef
   return undefined
 }
 
-const jobs: Source = async (session, prefix) => {
-  type Listed = { readonly id: string; readonly name: string; readonly status: string }
-  const { signer } = await session.sign('job.list', {})
-  const query = `all=true&reserved=false&user=${signer}&limit=${JOBS_COUNT_MAX}`
-  const { jobs: listed } = await ask<{ jobs: Listed[] }>(session, `/aem/jobs?${query}`)
-  const wordOf = (id: string): string => (prefix.length > ID_CHARS ? id : id.slice(0, ID_CHARS))
-  return listed.map(({ id, name, status }) => ({ word: wordOf(id), about: `${name}, ${status}` }))
-}
+const jobs: Source = (session, prefix) => pluginCompletions(session, 'job', prefix, AbortSignal.timeout(ANSWER_MS_MAX))
 
 const machines: Source = async (session) => {
   const { nodes } = await ask<{ nodes: { name: string; state: string }[] }>(session, '/nodes')
   return nodes.map(({ name, state }) => ({ word: name, about: state }))
 }
 
-const volumes: Source = async (session) => {
-  const listed = await ask<{ volumes: string[] }>(session, '/xfs/volumes')
-  return listed.volumes.map((word) => ({ word }))
-}
+const volumes: Source = (session, prefix) =>
+  pluginCompletions(session, 'volume', prefix, AbortSignal.timeout(ANSWER_MS_MAX))
 
 const volumeRoots: Source = async (session, prefix) =>
   (await volumes(session, prefix)).map(({ word }) => ({ word: `${word}:/` }))

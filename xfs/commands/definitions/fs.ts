@@ -14,6 +14,12 @@ import { withStaleOption } from './stale.ts'
 
 /** Declares the `roost fs` commands. Each implementation is loaded on first use. */
 export const commands: CommandModule = {
+  completions: {
+    async volume(context, _prefix, signal) {
+      const response = await context.fetch('http://roost/xfs/volumes', { signal })
+      return ((await response.json()) as { volumes: string[] }).volumes.map((word) => ({ word }))
+    },
+  },
   register(program, session) {
     const fs = program
       .command('fs')
