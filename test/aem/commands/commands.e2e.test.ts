@@ -58,7 +58,6 @@ describe('a command line', () => {
     ['show'],
     ['show', 'a', 'b'],
     ['wait'],
-    ['get'],
   ])('%j %j %j %j is refused by the parser', async (...args) => {
     await expect(parse(scripted().terminal, ...args.filter((arg) => arg !== undefined))).rejects.toMatchObject({
       code: expect.stringContaining('commander.'),
@@ -67,6 +66,8 @@ describe('a command line', () => {
 
   test.each([
     [['cancel'], 'USAGE'],
+    [['get'], 'USAGE'],
+    [['get', 'abc', '--unfetched'], 'USAGE'],
     [['run', '--nodes', 'many', '--', 'true'], 'USAGE'],
     [['run', '--env', 'NOVALUE', '--', 'true'], 'USAGE'],
     [['run', '--where', 'Cores >=', '--', 'true'], 'EXPRESSION_MALFORMED'],

@@ -32,7 +32,7 @@ const BLANK: Draft = { values: {}, name: PASTED_NAME, text: '', attachments: [],
 /** The unsubmitted draft survives a visit to another page, but not a reload. It is only in memory, as it has secrets. */
 let kept = BLANK
 const submitKey = new SubmitKey()
-// Whoever logs in next must not see the values. The names stay, so that the job cannot be submitted without them.
+// The next user must not see the values. The names stay, so that the job cannot be submitted without them.
 connection.subscribe(() => {
   if (connection.value === 'logged-out') kept = { ...kept, secrets: secretNamesIn(kept.secrets).join('\n') }
 })
