@@ -223,7 +223,8 @@ function viewAfter(view: JobView, event: Exclude<JobEvent, { type: 'submitted' |
     case 'range-returned':
     case 'range-finished':
     case 'elements': {
-      const array = progressAfter(view.array!, event, { hasInputs: hasInputs(view) })
+      if (!view.array) return next
+      const array = progressAfter(view.array, event, { hasInputs: hasInputs(view) })
       const state = stateOfArray(array, { isHeld: view.held !== undefined })
       return {
         ...withWarning(next, event),

@@ -348,8 +348,9 @@ const elementEvent = shape.record({
   element: shape.integer(0, ELEMENT_INDEX_MAX),
   event: (value: unknown, path: string): JobEvent => {
     const event = jobEvent(value, path) as JobEvent
-    if (event.type === 'submitted' || event.type === 'elements' || isRangeEvent(event))
-      throw shape.malformed(path, 'an event of an element')
+    // An empty batch is the public form of an event that clients do not see.
+    const isBatch = isRangeEvent(event) || (event.type === 'elements' && event.events.length > 0)
+    if (event.type === 'submitted' || isBatch) throw shape.malformed(path, 'an event of an element')
     return event
   },
 })

@@ -39,7 +39,7 @@ export function jobs({ grid, history }: Context): Workload {
     let job
     do job = await insist(() => member.call('GET', `/jobs/${id}/wait?timeoutMs=2000`))
     while (!job.endedAtMs && history.nowMs < untilMs)
-    const events = await read(`/aem/jobs/${id}/events`)
+    const events = String(await insist(() => member.request('GET', `/aem/jobs/${id}/events`), untilMs - history.nowMs))
     history.note({ job, events })
     if (job.state !== (exitCode === 0 ? 'done' : 'failed') || (job.exitCode ?? 0) !== exitCode)
       return yield { kind: 'wrong-end', text: `${name} ${id} is ${job.state} with ${job.exitCode}: ${job.reason}` }

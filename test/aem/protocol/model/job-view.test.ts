@@ -146,6 +146,11 @@ describe('events', () => {
     expect(() => parseJobEvent(value)).toThrowError(expect.objectContaining({ code: 'MESSAGE_MALFORMED' }))
   })
 
+  test('change nothing if they are an empty batch', () => {
+    const before = viewOf(logOf(submitted()))
+    expect(viewOf(logOf(submitted(), { type: 'elements', events: [] }))).toEqual({ ...before, lastNumber: 2 })
+  })
+
   test('omit the signed request in their public form', () => {
     expect(publicEvent(logOf(submitted())[0]!)).not.toHaveProperty('statement')
   })
