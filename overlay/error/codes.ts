@@ -636,7 +636,7 @@ export const ERROR_CODES = {
   LDAP_FAILED: {
     exit: EXIT.failed,
     meaning: 'an LDAP search failed, or its reply was empty or incomplete',
-    hint: 'check the server and the file; see docs/operations/members.md#groups-from-ldap',
+    hint: 'check the server and the file; see docs/operations/sites.md#groups-from-ldap',
   },
   ROLLOUT_INCOMPLETE: {
     exit: EXIT.failed,

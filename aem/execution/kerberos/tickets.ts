@@ -51,7 +51,7 @@ const OFFER_MS = 2_000
 /** How long `roost doctor` waits for the realm, and how many keytabs it tries at once. */
 const TRIAL_MS = 20_000
 const TRIALS_COUNT_MAX = 8
-const HINT = 'see docs/operations/lending.md#kerberos-tickets'
+const HINT = 'see docs/operations/sites.md#kerberos-tickets'
 
 /**
  * Gives units the Kerberos tickets of their members, and replaces each when half of its lifetime is over. Every ticket

@@ -333,7 +333,7 @@ export class NodeIsolation implements OwnerRules {
         key === this.#host.trust.user ? "the owner's jobs run as the daemon's user" : this.#userNamed(account)
       if (typeof user === 'string')
         throw new RoostError('USAGE', `cannot run the jobs of ${member} as ${account}: ${user}`, {
-          hint: 'see docs/operations/lending.md#local-accounts',
+          hint: 'see docs/operations/sites.md#local-accounts',
         })
     }
     return this.#withEntry('accounts', key, account)

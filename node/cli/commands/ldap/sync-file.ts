@@ -43,7 +43,7 @@ export type SyncFile = z.infer<typeof schema>
 export async function readSyncFile(file: string): Promise<SyncFile> {
   const malformed = (message: string): RoostError =>
     new RoostError('CONFIG_MALFORMED', `${file}: ${message}`, {
-      hint: 'see docs/operations/members.md#groups-from-ldap',
+      hint: 'see docs/operations/sites.md#groups-from-ldap',
     })
   const source = await readTextFile(file, FILE_BYTES_MAX)
   let value: unknown
