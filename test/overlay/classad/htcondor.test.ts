@@ -4,8 +4,8 @@ import { expect, test } from 'vitest'
 import { evaluate, formatValue, parseExpression } from '../../../overlay/classad/index.ts'
 
 /**
- * Each row has an expression, its value in HTCondor 23.9.6, and roost's value if docs/reference/expressions.md lists a
- * difference. HTCondor's values come from `TZ=UTC condor_status -ads FILE -af:V 'eval("EXPRESSION")'`.
+ * Each row has an expression, its value in HTCondor 23.9.6, and roost's value if that differs on purpose.
+ * HTCondor's values come from `TZ=UTC condor_status -ads FILE -af:V 'eval("EXPRESSION")'`.
  */
 const rows = readFileSync(join(import.meta.dirname, 'htcondor.tsv'), 'utf8')
   .trimEnd()
