@@ -4,9 +4,9 @@ import { withGeneratedPart } from './pages.ts'
 /** Returns the text of docs/reference/errors.md, with one row per error code. */
 export function errorReference(): string {
   const rows = [
-    ['Code', 'Exit', 'Meaning', 'What to do'],
-    ['---', '---', '---', '---'],
-    ...Object.entries(ERROR_CODES).map(([code, { exit, meaning, hint }]) => [`\`${code}\``, `${exit}`, meaning, hint]),
+    ['Code', 'Exit', 'Meaning'],
+    ['---', '---', '---'],
+    ...Object.entries(ERROR_CODES).map(([code, { exit, meaning }]) => [`\`${code}\``, `${exit}`, meaning]),
   ]
   const lines = rows.map((cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`)
   return withGeneratedPart('reference/errors.md', lines.join('\n'))
