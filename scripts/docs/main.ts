@@ -6,6 +6,7 @@ import { jobSchema } from '../job-schema.ts'
 import { cliReference } from './cli-reference.ts'
 import { errorReference } from './error-reference.ts'
 import { exportReference } from './export-reference.ts'
+import { packageExports } from './package-exports.ts'
 import { pagePath, readPage } from './pages.ts'
 import { parseSteps, replaceOutput, runSteps } from './tutorial.ts'
 
@@ -16,7 +17,7 @@ process.stdout.columns = 80
 
 writePage('job.schema.json', `${JSON.stringify(jobSchema, undefined, 2)}\n`)
 writePage('reference/errors.md', errorReference())
-writePage('reference/exports.md', exportReference())
+writePage('reference/exports.md', exportReference(packageExports()))
 writePage('reference/cli.md', await cliReference())
 if (!values['skip-tutorial']) {
   const page = readPage('getting-started.md')

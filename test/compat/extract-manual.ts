@@ -3,7 +3,7 @@
 import { globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseSteps } from '../../scripts/docs/tutorial.ts'
-import { generatedNames, MANUAL_FILE, sectionsOf, type Manual } from './manual.ts'
+import { exportNames, generatedNames, MANUAL_FILE, sectionsOf, type Manual } from './manual.ts'
 
 const cwd = process.argv[2]!
 const read = (path: string): string => readFileSync(join(cwd, path), 'utf8')
@@ -41,7 +41,11 @@ for (const path of globSync('examples/**', { cwd }).sort()) {
 }
 
 const names = [
-  ...generatedNames(reference('cli'), reference('errors'), reference('exports')),
+  ...generatedNames(reference('cli'), reference('errors')),
+  ...sectionsOf(reference('exports'), /^## (.*)/m).flatMap(([specifier, text]) => [
+    ...(text.match(/(?<=^As in .*[:,] `)\w+/gm) ?? []).map((name) => `export ${specifier} ${name}`),
+    ...sectionsOf(text, /^### (.*)/m).flatMap(([name, declaration]) => exportNames(specifier, name, declaration)),
+  ]),
   // The example configuration has the keys of sensors.
   ...column('configuration', /^Key$/).flatMap((key) => (key.startsWith('sensors.') ? [] : [`setting ${key}`])),
   ...column('expressions', /attribute$/).map((name) => `attribute ${name}`),

@@ -8,14 +8,14 @@ import { KNOWN_ATTRIBUTES } from '../../overlay/attributes/table.ts'
 import type { Table } from '../../overlay/contract/index.ts'
 import { cliReference } from '../../scripts/docs/cli-reference.ts'
 import { errorReference } from '../../scripts/docs/error-reference.ts'
-import { exportReference } from '../../scripts/docs/export-reference.ts'
+import { packageExports } from '../../scripts/docs/package-exports.ts'
 import { ROOT } from '../../scripts/docs/pages.ts'
 import { runSteps } from '../../scripts/docs/tutorial.ts'
 import { jobSchema } from '../../scripts/job-schema.ts'
 import { ENTRY } from '../support/entry.ts'
 import { CARDS, nvidiaSmi, writeTree } from '../support/gpus.ts'
 import { hasCondaPackages, PYTHON } from '../support/python.ts'
-import { generatedNames, readManual } from './manual.ts'
+import { exportNames, generatedNames, readManual } from './manual.ts'
 import { REMOVALS } from './removals.ts'
 import { canSandbox, Sandbox } from './sandbox.ts'
 
@@ -172,7 +172,10 @@ describe.skipIf(!canSandbox())('on a grid of one machine', () => {
     const { tables }: { tables: Table[] } = JSON.parse(await sandbox.shell('roost --json sql tables'))
     const plugins = await Promise.all(Object.values(builtInPlugins).map((load) => load()))
     const listed = new Set([
-      ...generatedNames(await cliReference(), errorReference(), exportReference()),
+      ...generatedNames(await cliReference(), errorReference()),
+      ...[...packageExports()].flatMap(([specifier, entries]) =>
+        entries.flatMap(({ name, declaration }) => exportNames(specifier, name, declaration)),
+      ),
       ...Object.keys(SETTING_KEYS).map((key) => `setting ${key}`),
       ...plugins.flatMap(({ name, settings = [] }) => settings.map((key) => `setting plugins.${name}.${key}`)),
       ...KNOWN_ATTRIBUTES.map(({ name }) => `attribute ${name}`),

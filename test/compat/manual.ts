@@ -20,23 +20,21 @@ export function readManual(): Manual {
   return JSON.parse(readFileSync(MANUAL_FILE, 'utf8')) as Manual
 }
 
-/** Lists the commands, flags, error codes, exports and their members on the three generated pages. */
-export function generatedNames(cli: string, errors: string, exports: string): string[] {
+/** Lists the commands, flags and error codes on their generated pages. */
+export function generatedNames(cli: string, errors: string): string[] {
   const names = [...errors.matchAll(/^\| `([A-Z_]+)` \|/gm)].map(([, code]) => `error ${code}`)
   for (const [command, help] of sectionsOf(cli, /^###? (roost.*)/m)) {
     const flags = help.match(/(?<=^ {2}(-\w, )?)--?[a-z][\w-]*/gim) ?? []
     names.push(`command ${command}`, ...flags.map((flag) => `command ${command} ${flag}`))
   }
-  for (const [specifier, text] of sectionsOf(exports, /^## (.*)/m)) {
-    const repeated = text.match(/(?<=^As in .*[:,] `)\w+/gm) ?? []
-    names.push(...repeated.map((name) => `export ${specifier} ${name}`))
-    for (const [name, declaration] of sectionsOf(text, /^### (.*)/m)) {
-      const isStructure = /^(interface|class) /m.test(declaration)
-      const members = declaration.match(/(?<=^ {2}(readonly |async |static |get )*)\w+(?=\??[:(<])/gm) ?? []
-      names.push(`export ${specifier} ${name}`, ...(isStructure ? members : []).map((one) => `member ${name}.${one}`))
-    }
-  }
   return names
+}
+
+/** Lists an export and, if it is an interface or a class, its members. */
+export function exportNames(specifier: string, name: string, declaration: string): string[] {
+  const isStructure = /^(interface|class) /m.test(declaration)
+  const members = declaration.match(/(?<=^ {2}(readonly |async |static |get )*)\w+(?=\??[:(<])/gm) ?? []
+  return [`export ${specifier} ${name}`, ...(isStructure ? members : []).map((one) => `member ${name}.${one}`)]
 }
 
 /** Splits a page at headings, whose titles the pattern captures. */
