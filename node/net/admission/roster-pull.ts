@@ -1,7 +1,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { RoostError, ROSTER_MESSAGE_BYTES_MAX, type Plain } from '../../../overlay/index.ts'
 import { SETUP_TIMEOUT_MS, type Admission } from '../base/index.ts'
-import { Exchange } from '../framing/index.ts'
+import { answerOnce, askOnce, type RequestProtocol } from '../framing/index.ts'
 
 /**
  * Fetches a page of the peer's roster during admission, with one request and one reply per stream. The gate does not
@@ -9,30 +9,21 @@ import { Exchange } from '../framing/index.ts'
  */
 export const ROSTER_PULL_PROTOCOL = '/roost/roster-pull/1'
 
-const LIMITS = { messageBytesMax: ROSTER_MESSAGE_BYTES_MAX, timeoutMs: SETUP_TIMEOUT_MS }
+const PULL: RequestProtocol = {
+  id: ROSTER_PULL_PROTOCOL,
+  messageBytesMax: ROSTER_MESSAGE_BYTES_MAX,
+  timeoutMs: SETUP_TIMEOUT_MS,
+  failure: "cannot fetch the peer's roster",
+}
 
-export async function askPull(connection: Connection, request: Plain): Promise<unknown> {
-  const options = { signal: AbortSignal.timeout(SETUP_TIMEOUT_MS), runOnLimitedConnection: true }
-  const stream = await connection.newStream(ROSTER_PULL_PROTOCOL, options).catch((cause: unknown) => {
-    throw new RoostError('CONNECTION_LOST', "cannot fetch the peer's roster", { cause })
-  })
-  const exchange = new Exchange(stream, LIMITS)
-  try {
-    exchange.write(request)
-    return await exchange.read()
-  } finally {
-    exchange.close()
-  }
+export function askPull(connection: Connection, request: Plain): Promise<unknown> {
+  return askOnce(connection, PULL, request)
 }
 
 /** Handles a stream from any peer. Never rejects. */
-export async function answerPull(stream: Stream, { remotePeer }: Connection, admission: Admission): Promise<void> {
-  const exchange = new Exchange(stream, LIMITS)
-  try {
+export function answerPull(stream: Stream, { remotePeer }: Connection, admission: Admission): Promise<void> {
+  return answerOnce(stream, PULL, async (read) => {
     if (!admission.answerPull) throw new RoostError('NOT_ADMITTED', 'this node has no roster')
-    exchange.write(admission.answerPull(remotePeer.toString(), await exchange.read()))
-    exchange.close()
-  } catch (thrown) {
-    exchange.refuse(thrown)
-  }
+    return admission.answerPull(remotePeer.toString(), await read())
+  })
 }

@@ -3,14 +3,21 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { RoostError, type PeerId, type Plain } from '../../../overlay/index.ts'
 import { SETUP_TIMEOUT_MS, type UpgradeChannel, type UpgradeService } from '../base/index.ts'
-import { Exchange } from '../framing/index.ts'
+import { answerOnce, askOnce, type RequestProtocol } from '../framing/index.ts'
 import type { Gate } from './gate.ts'
 import { askPull } from './roster-pull.ts'
 
 export const UPGRADE_PROTOCOL = '/roost/upgrade/1'
 
 /** A message holds an offer or a part of a package. */
-const LIMITS = { messageBytesMax: 300_000, timeoutMs: SETUP_TIMEOUT_MS }
+export const UPGRADE_BYTES_MAX = 300_000
+
+const UPGRADE: RequestProtocol = {
+  id: UPGRADE_PROTOCOL,
+  messageBytesMax: UPGRADE_BYTES_MAX,
+  timeoutMs: SETUP_TIMEOUT_MS,
+  failure: 'cannot ask the peer about upgrades',
+}
 
 export class UpgradeStreams implements UpgradeChannel {
   readonly #gate: Gate
@@ -27,18 +34,7 @@ export class UpgradeStreams implements UpgradeChannel {
   }
 
   async ask(peer: PeerId, request: Plain): Promise<unknown> {
-    const connection = await this.#reach(peer)
-    const options = { signal: AbortSignal.timeout(SETUP_TIMEOUT_MS), runOnLimitedConnection: true }
-    const stream = await connection.newStream(UPGRADE_PROTOCOL, options).catch((cause: unknown) => {
-      throw new RoostError('CONNECTION_LOST', 'cannot ask the peer about upgrades', { cause })
-    })
-    const exchange = new Exchange(stream, LIMITS)
-    try {
-      exchange.write(request)
-      return await exchange.read()
-    } finally {
-      exchange.close()
-    }
+    return askOnce(await this.#reach(peer), UPGRADE, request)
   }
 
   async pullRoster(peer: PeerId, request: Plain): Promise<unknown> {
@@ -46,16 +42,12 @@ export class UpgradeStreams implements UpgradeChannel {
   }
 
   /** Handles a stream from any peer. Never rejects. */
-  async answer(stream: Stream, connection: Connection): Promise<void> {
+  answer(stream: Stream, connection: Connection): Promise<void> {
     const peer = connection.remotePeer.toString()
-    const exchange = new Exchange(stream, LIMITS)
-    try {
+    return answerOnce(stream, UPGRADE, async (read) => {
       if (!this.#service?.accepts(peer)) throw new RoostError('NOT_ADMITTED', 'this peer is not in the grid')
       this.#gate.keep(connection)
-      exchange.write(await this.#service.answer(peer, await exchange.read()))
-      exchange.close()
-    } catch (thrown) {
-      exchange.refuse(thrown)
-    }
+      return this.#service.answer(peer, await read())
+    })
   }
 }

@@ -9,3 +9,4 @@ export {
 } from './envelope.ts'
 export { Exchange } from './exchange.ts'
 export { FrameReader, FrameStream } from './frame.ts'
+export { answerOnce, askOnce, type RequestProtocol } from './single-request.ts'
