@@ -51,6 +51,7 @@ import {
 } from '../../node/net/framing/envelope.ts'
 import { FrameReader } from '../../node/net/framing/frame.ts'
 import { JOIN_BYTES_MAX } from '../../node/net/admission/join.ts'
+import { UPGRADE_BYTES_MAX } from '../../node/net/admission/upgrade-channel.ts'
 import { TUNNEL_HEAD_BYTES_MAX } from '../../node/net/streams/tunnel.ts'
 import { readAuthority } from '../../node/vo/check.ts'
 import { drawPeerId } from '../../sim/engine/peer-ids.ts'
@@ -119,7 +120,7 @@ export const PROTOCOLS_WITHOUT_WIRE: Readonly<Record<string, string>> = {
   '/roost/admission/2': 'admission-1',
   '/roost/join/2': 'join-1-request, join-1-reply, login-claim',
   '/roost/roster-pull/1': 'the pull and page of roster-1',
-  '/roost/upgrade/1': 'records of plain fields; test/node/daemon/wire.e2e.test.ts sends it malformed input',
+  '/roost/upgrade/1': 'upgrade-1-request, upgrade-1-compare-reply, upgrade-1-read-reply, upgrade-1-offer, statement-1',
   '/roost/tunnel/1': 'tunnel-1; the rest of the stream is opaque',
   '/roost/forward/1': 'forward-1; the rest of the stream is a libp2p connection',
   '/roost/direct/1': 'two records of plain fields; test/node/daemon/wire.e2e.test.ts sends it malformed input',
@@ -152,6 +153,9 @@ export const TARGETS: readonly Target[] = [
     ...ofParse('login-claim', JOIN_BYTES_MAX, (value) => loginClaimShape(value, 'claim')),
     seeds: [encode(loginOf(peer, ''))],
   },
+  ...['request', 'compare-reply', 'read-reply', 'offer'].map((part) =>
+    ofGolden(`upgrade-1-${part}`, UPGRADE_BYTES_MAX),
+  ),
   ofGolden('mount-call-1', BODY_BYTES_MAX),
   ofGolden('statement-1', BODY_BYTES_MAX),
   ofGolden('job-events-1', BODY_BYTES_MAX),

@@ -41,6 +41,7 @@ import {
 import { bucketProtocols } from './bucket-examples.ts'
 import { fleetProtocols } from './fleet-examples.ts'
 import { instanceProtocols } from './instance-examples.ts'
+import { upgradeProtocols } from './upgrade-examples.ts'
 import { removalProtocols } from './removal-examples.ts'
 import { archiveProtocols } from './archive-examples.ts'
 import { historyProtocols } from './history-examples.ts'
@@ -955,6 +956,7 @@ export const goldenProtocols: readonly GoldenProtocol[] = [
   ...historyProtocols,
   ...archiveProtocols,
   ...instanceProtocols,
+  ...upgradeProtocols,
   ...auditProtocols,
   ...alertProtocols,
   ...rosterProtocols,
