@@ -14,6 +14,7 @@ import type { FolderContext } from './folder/index.ts'
 import type { LeftOut } from './left-out.ts'
 import type { TypedCommand } from './unsent.ts'
 import { checkItems } from './item-check.ts'
+import type { UnsentNote } from './unsent.ts'
 
 /** The limit on the files that travel in the submission's own request. Larger inputs are sent as a snapshot. */
 export const INPUT_BYTES_MAX = 7 * 1024 * 1024
@@ -91,11 +92,11 @@ export async function withFolder<Job extends JobWithInputs>(
   if (!job.inputs.some(({ early }) => early?.isMissing)) checkItems(job.raw, job.inputs)
   const sent = await sendFiles(context, job, isDryRun)
   // A file that cannot be inspected must not stop the submission.
-  for (const note of await notesFor(sent).catch(() => [])) context.output?.progress(note, 'warning')
+  for (const { text, topic } of await notesFor(sent).catch(() => [])) context.output?.progress(text, 'warning', topic)
   return sent
 }
 
-async function notesFor({ raw, typed, sentResults }: JobWithInputs): Promise<string[]> {
+async function notesFor({ raw, typed, sentResults }: JobWithInputs): Promise<UnsentNote[]> {
   if (!typed) return []
   const description = readDescription(raw)
   const words = [...(typed.code?.split(/\s+/) ?? []), ...(typed.words ?? [])]

@@ -15,6 +15,12 @@ export interface TypedCommand {
   readonly activates?: string | undefined
 }
 
+export interface UnsentNote {
+  readonly text: string
+  /** Set if it is printed only when it is news. */
+  readonly topic?: string
+}
+
 const WORDS_COUNT_MAX = 2_000
 const SCRIPT_BYTES_MAX = 64 * 1024
 const PATHS_SHOWN_MAX = 5
@@ -30,15 +36,18 @@ export function unsentNotes(
   job: JobDescription,
   env: NodeJS.ProcessEnv,
   sentResults?: ReadonlySet<string>,
-): string[] {
+): UnsentNote[] {
   if (isInPlace(job.stage) && !job.stage.mounted) return []
   const directory = job.stage.directory ?? process.cwd()
   const commands = [...commandsIn(typed.code ?? '', env['HOME'] ?? homedir()), typed.words ?? []]
-  const notes: string[] = []
+  const notes: UnsentNote[] = []
   const prefix = job.envFrom || job.container ? undefined : activePrefix(env)
   const { activates } = typed
   if (prefix !== undefined && !activates && usesEnvironment(commands.flat(), prefix, directory))
-    notes.push(`the active environment ${prefix} is not sent; add --env-from active to run with its packages`)
+    notes.push({
+      text: `the active environment ${prefix} is not sent; add --env-from active to run with its packages`,
+      topic: `active environment ${prefix} in ${directory}`,
+    })
   const missing = pathsReadBy(commands, directory, job.workdir).filter(
     (path) => !isProvided(path, job, directory) && !sentResults?.has(relative(directory, path)),
   )
@@ -53,7 +62,7 @@ export function unsentNotes(
       .slice(0, PATHS_SHOWN_MAX)
       .map((path) => (isWithin(path, directory) ? relative(directory, path) : path))
     const more = paths.length > names.length ? ` and ${paths.length - names.length} more` : ''
-    if (reason !== undefined) notes.push(`${reason}: ${names.join(', ')}${more}`)
+    if (reason !== undefined) notes.push({ text: `${reason}: ${names.join(', ')}${more}` })
   }
   return notes
 }

@@ -40,7 +40,10 @@ export function followingJob(program: Command, home: CommandContext): CommandCon
 /** Declares the flags that `jobQueryOf` reads, apart from `--all`. */
 export function withJobFilters(command: Command): Command {
   return command
-    .option('--state <states>', 'filter by state, for example queued,running')
+    .option(
+      '--state <states>',
+      'filter by comma-separated states: submitted, queued, held, matched, staging-in, running, suspended, staging-out, done, failed, cancelled, timeout or lost',
+    )
     .option('--node <node>', 'filter by the machine that runs the job, given by name or id')
     .option('--parent <job>', 'select the jobs that this job has submitted')
     .option('--member <name>', "filter by the owner's name or id, or `me`")

@@ -12,7 +12,9 @@ type Source = (session: Session, prefix: string) => Promise<readonly Completion[
 /** A key press must not hang on a daemon that does not answer. */
 const ANSWER_MS_MAX = 5_000
 /** The placeholders of values that a command checks itself, and lists in its help. */
-const ENUMERATED = /^(access|engine|format|kind|level|scopes|shell)$/
+const ENUMERATED = /^(access|engine|format|kind|level|scopes|shell|states)$/
+/** Those of them that take a comma-separated list. */
+const LISTS = /^(scopes|states)$/
 /** Other members choose names, and a shell may insert a candidate without quoting it. */
 const PLAIN_WORD = /^[\p{L}\p{N}_@:/.+=,-]+$/u
 
@@ -90,7 +92,8 @@ function flagsOf(program: Command, command: Command): Completion[] {
 async function valuesOf(session: Session, slot: Argument | Option, prefix: string): Promise<readonly Completion[]> {
   const placeholder = 'flags' in slot ? (/[<[](\w+)/.exec(slot.flags)?.[1] ?? '') : slot.name()
   const choices = slot.argChoices ?? (ENUMERATED.test(placeholder) ? choicesIn(slot.description) : undefined)
-  if (choices) return choices.map((word) => ({ word }))
+  const chosen = LISTS.test(placeholder) ? prefix.slice(0, prefix.lastIndexOf(',') + 1) : ''
+  if (choices) return choices.map((word) => ({ word: chosen + word }))
   const source = sourceFor(placeholder, slot)
   const fixed = source === jobs ? [{ word: '@last', about: 'the most recently submitted job' }] : []
   try {

@@ -12,7 +12,10 @@ function notesFor(code: string, { stage = {}, isActive = false } = {}): string {
   })
   const job = readDescription({ run: code, stage: { here: true, directory: `${home}/p`, ...stage } })
   const env = { HOME: home, ...(isActive && { VIRTUAL_ENV: `${home}/p/v` }) }
-  return unsentNotes({ code }, job, env).join('\n').replaceAll(home, '~')
+  return unsentNotes({ code }, job, env)
+    .map(({ text }) => text)
+    .join('\n')
+    .replaceAll(home, '~')
 }
 
 test.each([
