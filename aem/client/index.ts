@@ -12,6 +12,7 @@ export {
   relistItems,
   UNLISTED_ITEM,
   type Expanded,
+  type ItemTiming,
 } from './items.ts'
 export { readActionRequest, sendJobAction, sendJobActionToAll, type ActionTargets } from './job-action.ts'
 export {

@@ -36,26 +36,35 @@ export interface Expanded {
   readonly notes?: readonly string[] | undefined
 }
 
+/** What decides when a job's items are listed. */
+export interface ItemTiming {
+  /** Default: whether the job has `after` or `singleton`. */
+  readonly hasDependencies?: boolean
+  /** Whether the command waits for the job anyway. */
+  readonly isAwaited?: boolean
+}
+
 /**
- * Expands `each`, whose paths are relative to `directory`. `known` replaces the items that it would find. If the job
- * `waits` for others that can change them, the items are provisional, and the caller must see to `relistItems`.
+ * Expands `each`, whose paths are relative to `directory`. `known` replaces the items that it would find. If dependencies
+ * can change them, and the job is awaited or has none yet, the items are provisional, and the caller must see to `relistItems`.
  */
 export async function expandItems(
   raw: JobFields,
   directory: string,
   known?: ItemList,
-  waits = Boolean(raw['after'] || raw['singleton']),
+  { hasDependencies = Boolean(raw['after'] || raw['singleton']), isAwaited = false }: ItemTiming = {},
 ): Promise<Expanded> {
   const each = raw['each'] === undefined ? undefined : readEachAndArray(raw).each
   if (!each) return { raw, inputs: [] }
   if (known && (each.table === undefined) !== (known.columns === undefined))
     throw new RoostError('USAGE', '`each.table` needs rows, and other kinds of `each` need plain items')
-  if (known || !waits || isFixed(each, directory))
+  if (known || !hasDependencies || isFixed(each, directory))
     return withItems(raw, each, directory, known ?? (await listItems(each, directory)))
   const early = { each, array: raw['array'], isMissing: false }
   try {
-    return withItems(raw, each, directory, await listItems(each, directory), early)
-  } catch {
+    return withItems(raw, each, directory, await listItems(each, directory), isAwaited ? early : undefined)
+  } catch (thrown) {
+    if (!isAwaited && !lacksItems(each, directory)) throw thrown
     // If the error remains, `relistItems` throws it.
     const { ownInput: _, ...source } = each
     return withItems(
@@ -73,12 +82,16 @@ export function earlyItemsOf({ inputs }: Pick<Expanded, 'inputs'>): EarlyItems |
 }
 
 /** Replaces provisional items with those that the job's folder has now. */
-export async function relistItems<Job extends Expanded>(job: Job, { each, array }: EarlyItems): Promise<Job> {
+export async function relistItems<Job extends Expanded>(
+  job: Job,
+  { each, array }: EarlyItems,
+  timing: ItemTiming = { hasDependencies: false },
+): Promise<Job> {
   const { array: _, ...fields } = job.raw
   const { stage, each: { argumentsCount } = {} } = readDescription(job.raw)
   const source = eachField({ ...each, ...(argumentsCount !== undefined && { argumentsCount }) })
   const raw = { ...fields, each: source, ...(array !== undefined && { array }) }
-  const expanded = await expandItems(raw, stage.directory!, undefined, false)
+  const expanded = await expandItems(raw, stage.directory!, undefined, timing)
   const others = job.inputs.filter(({ isItem, early }) => !isItem && !early)
   return { ...job, ...expanded, inputs: [...others, ...expanded.inputs] }
 }
@@ -93,6 +106,14 @@ function isFixed(each: Each, directory: string): boolean {
   if (file === undefined) return each.files!.every((name) => existsSync(resolve(directory, name)))
   const path = resolve(directory, file)
   return file === '-' || nameIn(directory, file) === undefined || (existsSync(path) && !statSync(path).isFile())
+}
+
+/** Returns whether a pattern matches nothing, or the file of items is missing or empty. */
+function lacksItems(each: Each, directory: string): boolean {
+  const file = itemFileOf(each)
+  const path = (name: string): string => resolve(directory, name)
+  if (file !== undefined) return !existsSync(path(file)) || statSync(path(file)).size === 0
+  return each.files!.some((pattern) => !existsSync(path(pattern)) && matchPaths(pattern, directory).length === 0)
 }
 
 function withItems(

@@ -25,7 +25,6 @@ export interface JobOptions {
   readonly eachLine?: string
   readonly eachRow?: string
   readonly ownInput?: true
-  readonly listNow?: true
   readonly results?: string
   readonly cores?: number
   readonly memory?: string
@@ -256,10 +255,6 @@ const JOB_OPTIONS: Readonly<Record<string, readonly JobOption[]>> = {
       flags: '--own-input',
       help: "send each element only its own item's files, besides those that no item names",
       fields: eachFields,
-    },
-    {
-      flags: '--list-now',
-      help: 'list the items at once, instead of waiting for the results of the jobs before this one',
     },
     {
       flags: '--results <directory>',

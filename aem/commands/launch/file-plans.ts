@@ -19,7 +19,9 @@ import {
   expandItems,
   inputsOf,
   relistItems,
+  type Expanded,
   type ItemList,
+  type ItemTiming,
 } from '../../client/index.ts'
 import { readSubmittedJobs } from '../job-file.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
@@ -33,6 +35,8 @@ export interface FileOptions extends JobOptions, SbatchFlags, StagingOptions {
   readonly args?: readonly string[]
   /** Job fields for a caller that stays connected to the job. They must include `interactive`. */
   readonly foreground?: JobFields
+  /** Whether the command waits for the jobs. Default: as a script's directives say. */
+  readonly wait?: boolean
 }
 
 /**
@@ -54,7 +58,7 @@ export async function planFile(
     { ...jobFieldsOf(options), ...startFieldsOf(options), ...options.foreground },
     process.cwd(),
     known,
-    !options.listNow,
+    { hasDependencies: true, isAwaited: true },
   )
   const { args = [], sbatch = [], wrap } = options
   const jobs = await readSubmittedJobs(context, file, {
@@ -79,18 +83,22 @@ export async function planFile(
   const directory = file === '-' ? process.cwd() : dirname(resolve(file))
   const modifiedMs = wrap === undefined ? modifiedMsOf(file) : 0
   const given = [...localInputs(options), ...jobs.flatMap(({ inputs = [] }) => inputs)]
+  const isAwaited = options.wait ?? jobs[0]?.flags?.wait ?? false
   const plans = new Map<JobText, Plan>()
   for (const [position, job] of jobs.entries()) {
     if (job.description.interactive && !options.foreground)
       throw job.placed(malformedJob(['interactive'], 'only `roost run` can start an interactive job'))
     const fields = withImpliedFolder(withActiveEnvironment(job), expectsSlurm(job.script?.text ?? ''))
     const { run } = job.description
-    const waits = Boolean(job.description.after || job.description.singleton) && !options.listNow
-    const expanded = overrides.items
-      ? { ...overrides, raw: fields }
-      : await expandItems(fields, directory, known, waits)
-    const early = earlyItemsOf(expanded)
-    const { raw, inputs: added, items, notes } = early && !waits ? await relistItems(expanded, early) : expanded
+    const timing = { hasDependencies: Boolean(job.description.after || job.description.singleton), isAwaited }
+    const {
+      raw,
+      inputs: added,
+      items,
+      notes,
+    } = overrides.items
+      ? await withTiming({ ...overrides, raw: fields }, timing)
+      : await expandItems(fields, directory, known, timing)
     const listed = inputsOf(job.description, directory)
       .map((input) => given.find(({ name }) => name === input.name) ?? input)
       .concat(localInputs(options).slice(STAGE_COUNT_MAX))
@@ -118,6 +126,12 @@ export async function planFile(
     plans.set({ ...job, raw, description: readDescription(raw) }, plan)
   }
   return plans
+}
+
+/** Settles the items of the command line, which were listed before the file showed whether they must stay provisional. */
+async function withTiming(job: Expanded, timing: ItemTiming): Promise<Expanded> {
+  const early = earlyItemsOf(job)
+  return early && !(timing.hasDependencies && timing.isAwaited) ? relistItems(job, early, timing) : job
 }
 
 /** Resolves `env-from: active` to the environment that a script activates, or else to that of the shell. */

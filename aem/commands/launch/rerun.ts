@@ -101,7 +101,7 @@ export async function planRerun(
     failed = false,
     same,
     confirm: _confirm,
-    detach: _detach,
+    detach,
     label: _label,
     tag: _tag,
     keepOrder: _keepOrder,
@@ -124,7 +124,7 @@ export async function planRerun(
   const startsOver = overrides.fresh === true || overrides.resume === false
   const stored = startsOver && canContinue(past.description) ? withoutResults(past) : past
   const base = recipe
-    ? await planFromFiles(context, past, { ...recipe, options: combined(recipe.options, overrides) }, items)
+    ? await planFromFiles(context, past, { ...recipe, options: combined(recipe.options, overrides) }, items, !detach)
     : await planFromGrid(context, deps ? withoutStaleResults(context, stored) : stored, overrides)
   const { array, wholeArray = array } = readDescription(base.raw)
   if (elements && !wholeArray)
@@ -231,10 +231,15 @@ async function planFromFiles(
   past: PastJob,
   { directory, source, options, variables }: Recipe,
   items: ItemList | undefined,
+  isAwaited: boolean,
 ): Promise<Plan> {
   if (directory !== process.cwd()) context.output.progress(`using the files in ${directory}`)
   process.chdir(directory)
-  if ('words' in source) return planCommand(source.words, options, items, past.description.after !== undefined)
+  if ('words' in source)
+    return planCommand(source.words, options, items, {
+      hasDependencies: past.description.after !== undefined,
+      isAwaited,
+    })
   const { file, position, modifiedMs } = source
   // The controller could otherwise put variables such as LD_PRELOAD into a job that this machine signs.
   const isVerified = variables === variablesDigestOf(past.description)
@@ -244,7 +249,7 @@ async function planFromFiles(
       `cannot verify the variables of job ${shortId(past.id)}, so exported ones come from this shell`,
       'warning',
     )
-  const jobs = [...(await planFile(context, file, options, items, original))]
+  const jobs = [...(await planFile(context, file, { ...options, wait: isAwaited }, items, original))]
   const hasChanged = (modifiedMsOf(file) ?? 0) !== modifiedMs
   const named = jobs.filter(([job]) => job.description.name === past.description.name)
   const isSingle = jobs.length === 1 && position === 0

@@ -3,7 +3,7 @@ import { basename } from 'node:path'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { mergeFields, type JobFields } from '../../protocol/index.ts'
-import { estimateJob, expandItems, findJob, mapForSite, type ItemList } from '../../client/index.ts'
+import { estimateJob, expandItems, findJob, mapForSite, type ItemList, type ItemTiming } from '../../client/index.ts'
 import { loadWebApp } from '../interactive/index.ts'
 import { jobFieldsOf, localInputs, type JobOptions } from '../job-options.ts'
 import { withEarlierResults, type SweepOptions } from '../results/index.ts'
@@ -48,7 +48,10 @@ export async function run(home: CommandContext, words: readonly string[], option
   const { after, key, ...own } = options
   const planned = await withDependencies(
     home,
-    await planCommand([mapped.run].flat(), own, undefined, after !== undefined),
+    await planCommand([mapped.run].flat(), own, undefined, {
+      hasDependencies: after !== undefined,
+      isAwaited: !options.detach,
+    }),
     after,
   )
   const plan = key === undefined ? planned : { ...planned, key }
@@ -76,12 +79,12 @@ async function withDependencies(context: CommandContext, plan: Plan, names: read
   return checked(await withEarlierResults(context, { ...plan, raw: { ...plan.raw, after } }))
 }
 
-/** Builds the job for a command line. `known` replaces the items of `--each`, which are provisional if it `waits` for other jobs. */
+/** Builds the job for a command line. `known` replaces the items of `--each`. */
 export async function planCommand(
   words: readonly string[],
   options: RunOptions,
   known?: ItemList,
-  waits = false,
+  timing?: ItemTiming,
 ): Promise<Plan> {
   const fields = withImpliedFolder(descriptionFrom(words, options))
   const { raw, ...app } = options.open ? await (await loadWebApp()).planWebApp(fields) : { raw: fields }
@@ -89,7 +92,7 @@ export async function planCommand(
   // A job without local files also works in a directory that has been removed.
   if (!raw['stage'] && !raw['each'] && !raw['env-from'] && !options.open) return checked({ raw, inputs: [], typed })
   const directory = process.cwd()
-  const expanded = await expandItems(raw, directory, known, waits && !options.listNow)
+  const expanded = await expandItems(raw, directory, known, timing)
   const inputs = [...localInputs(options), ...expanded.inputs]
   return checked({
     ...expanded,

@@ -13,7 +13,7 @@ import {
 } from '../../protocol/index.ts'
 import { Journal } from '../../data/results/index.ts'
 import type { JobList, ResultPlan } from '../../service/index.ts'
-import { findJob, requestJson, shortId, type Submittable } from '../../client/index.ts'
+import { earlyItemsOf, findJob, itemFileOf, requestJson, shortId, type Submittable } from '../../client/index.ts'
 import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
 import { ownPlan } from './plan.ts'
@@ -33,7 +33,7 @@ export async function withEarlierResults(
   job: Submittable,
   pipeline?: readonly string[],
 ): Promise<Submittable> {
-  const { stage, after = [], singleton, name, array } = readDescription(job.raw)
+  const { stage, after = [], singleton, name, array, each } = readDescription(job.raw)
   if (!stage.here || stage.results) return job
   const directory = await realPathOf(stage.directory ?? job.directory ?? '.')
   const results = new Set<string>()
@@ -43,8 +43,11 @@ export async function withEarlierResults(
   const runs = dependencies.flatMap(({ job: id, on }) =>
     [...runsCompletedBy(context, id), id].map((run) => ({ id: run, on })),
   )
+  const running: ResultPlan[] = []
   for (const { id, on } of runs) {
     const plan = await ownPlan(context, id)
+    const isAwaited = on !== 'started' && on !== 'corresponding' && earlyItemsOf(job) !== undefined
+    if (plan?.folder && !plan.hasEnded && !isAwaited) running.push(plan)
     if (plan?.folder?.isShared && stage.here !== 'copy') continue
     if (!plan || on === 'started' || !ranInCopyOf(context, plan, directory)) {
       const why = on === 'started' ? 'may still be running' : 'does not run in a copy of this folder'
@@ -62,6 +65,7 @@ export async function withEarlierResults(
     for (const earlier of plan.after ?? []) results.add(isPaired ? earlier : earlierJobFor(earlier))
     results.add(isPaired ? plan.id + SAME_ELEMENT : plan.id)
   }
+  if (each && running.length > 0) warnOfEarlyItems(context, job, directory, running)
   for (const reference of results) if (await isReplaced(context, reference, results)) results.delete(reference)
   if (results.size === 0) return job
   for (const id of submittedBefore) {
@@ -77,6 +81,27 @@ export async function withEarlierResults(
     context.output.progress(`${name} sees only the files of the last ${EARLIER_JOBS_MAX} jobs in its chain`, 'warning')
   const raw = mergeFields(job.raw as JobFields, { stage: { results: listed.slice(-EARLIER_JOBS_MAX) } })
   return { ...job, raw }
+}
+
+/** Warns if unfinished dependencies are likely to change the items, or if stale-items.ts could not notice that. */
+function warnOfEarlyItems(
+  { output, stateDir }: CommandContext,
+  { raw, inputs }: Submittable,
+  directory: string,
+  running: readonly ResultPlan[],
+): void {
+  const { name, each } = readDescription(raw)
+  const file = itemFileOf(each)
+  const sources = file === undefined ? inputs.filter(({ isItem }) => isItem).map((input) => input.name) : [file]
+  const journal = new Journal(stateDir, directory)
+  const areResults = sources.some((source) => journal.recordOf(source) ?? journal.recordOf(`${source}/`))
+  const isUnchecked = each?.files?.length === 0 || running.some(({ folder }) => folder?.isShared)
+  if (file === '-' || !(areResults || isUnchecked)) return
+  const ids = running.map(({ id }) => shortId(id)).join(', ')
+  output.progress(
+    `the items of ${name} are listed now${areResults ? ', from the results of an earlier job' : ''}; if job ${ids} changes them, submit ${name} after it has ended`,
+    'warning',
+  )
 }
 
 /** Returns whether a job's files give way to those of a listed rerun, which neither completes nor continues it. */

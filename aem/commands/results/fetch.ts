@@ -31,6 +31,7 @@ import { FetchReport, filesText } from './report.ts'
 import { folderPath, isSubmitDirectory, requireSameBranch, uploadFor } from './submit-directory.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { reportFetched, resultSource } from './source.ts'
+import { staleItemsError } from './stale-items.ts'
 
 interface FetchOptions extends Partial<Pick<CurrentResults, 'repeatedElements'>> {
   readonly to: string
@@ -77,6 +78,7 @@ export async function bringBack(
       await fetchResults(context, plan, { to: '.', selection: { outputs }, updates: true }, report)
     const paths = [...new Set(report.files.map(({ path }) => path))]
     if (paths.length > 0) context.output.progress(`fetched ${filesText(paths.length, paths)}`)
+    if (plan.isArray && plan.after?.length) report.fail(await staleItemsError(context, plan.id))
     if (checksOutput) await warnOfScriptErrors(context, plan)
     report.throwIfIncomplete()
     if (!folder && outputs.length > 0) await reportFetched(context, plan)
@@ -107,14 +109,18 @@ export async function fetchFolder(
       await fetchCurrent(await findPlan(context, id), merge)
   }
   if (!options.force) requireSameBranch(context, plan, options.to)
+  const arrays: string[] = []
   for (const id of parentsOf(plan)) {
     if (new Journal(context.stateDir, options.to).hasFetched(id)) continue
     const earlier = await findPlan(context, id).catch((thrown: unknown) => report.fail(asRoostError(thrown)))
     if (earlier?.isArray) await learnRerunsOf(context, [id])
     if (earlier?.hasEnded) await fetchCurrent(earlier, true)
+    if (earlier?.isArray && earlier.after?.length) arrays.push(id)
   }
   await fetchCurrent(plan, options.merge)
   warnOfOldFiles(context, plan, options.to)
+  // What a job has built on an array with outdated items is incomplete too.
+  for (const id of arrays) report.fail(await staleItemsError(context, id))
 }
 
 /** Downloads the selected results, and adds the outcome to `report`. Returns their layout, if that renames any. */
@@ -134,8 +140,9 @@ export async function fetchResults(
   const written = await (only
     ? listForDownload(given, only, join(to, directoryOf(only)))
     : listResults(given, plan.units, { ...selection, hashes: true }))
-  const byItem =
-    isMerged && !options.source ? await arrangeByItem(context, plan, written, { to, selection }) : undefined
+  const unlisted: RoostError[] = []
+  const arranging = { to, selection, onUnlisted: (error: RoostError): void => void unlisted.push(error) }
+  const byItem = isMerged && !options.source ? await arrangeByItem(context, plan, written, arranging) : undefined
   const { listing = written, source = given, layout } = byItem ?? {}
   const journal = new Journal(context.stateDir, to)
   for (const note of byItem ? notesOn(byItem, journal) : []) context.output.progress(note, 'warning')
@@ -175,7 +182,8 @@ export async function fetchResults(
       ...(!hasOneTree && { directoryOf }),
     })
     .finally(() => line?.end())
-  const isComplete = listing.failures.length === 0 && downloaded.skipped.every(({ error }) => !error)
+  const isComplete =
+    listing.failures.length === 0 && unlisted.length === 0 && downloaded.skipped.every(({ error }) => !error)
   const isFinal = !selection && plan.hasEnded && isComplete
   // Single files are also fetched into directories that have nothing to do with the job.
   const isForProject = plan.folder !== undefined && (isFinal || isSubmitDirectory(context, plan, to))
@@ -199,6 +207,7 @@ export async function fetchResults(
   report.addMerge(merging, folder, to, displacedFiles.directory)
   if (context.signal.aborted) throw new RoostError('CANCELLED', 'interrupted before all files were fetched')
   report.addListing(plan, listing)
+  report.fail(unlisted[0])
   report.addDownload(plan, downloaded, { to, force })
   if (hasArrived && !force) report.addClashes(plan, await merging.listClashes())
   if (byItem && !force) report.addClashes(plan, await listAppended(byItem, merging.destination))

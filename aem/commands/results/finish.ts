@@ -33,6 +33,11 @@ export async function bringBack(context: CommandContext, id: string, options?: B
   return (await import('./fetch.ts')).bringBack(context, id, options)
 }
 
+/** Returns a `CONFLICT` if an array has run over items that its dependencies have outdated (stale-items.ts). */
+export async function staleItemsOf(context: CommandContext, id: string): Promise<RoostError | undefined> {
+  return (await import('./stale-items.ts')).staleItemsError(context, id)
+}
+
 /** Waits until a finished job's results would survive the loss of a node, and warns if they would not. */
 export async function awaitBackups(context: CommandContext, id: string): Promise<void> {
   // The job's outcome stands even if this fails.

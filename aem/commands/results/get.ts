@@ -23,6 +23,7 @@ import { FetchReport, filesText, unitFields } from './report.ts'
 import { fetchScratch, listScratch, resultPathOf } from './scratch.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
 import { reportFetched, resultSource } from './source.ts'
+import { staleItemsError } from './stale-items.ts'
 import { folderPath } from './submit-directory.ts'
 import { warnOfUnfetched } from './unfetched.ts'
 
@@ -102,6 +103,7 @@ export async function get(
   if (plan.folder && !selection.paths) await warnOfScriptErrors(context, plan)
   for (const { id, missingCount } of selection.paths ? [] : runs)
     if (missingCount === undefined) await warnOfUnfetched(context, id, { hasAll: options.all === true })
+  if (isWhole && plan.isArray && plan.after?.length) report.fail(await staleItemsError(context, plan.id))
   report.throwIfIncomplete()
   for (const run of isWhole && !isFolder ? runs : [])
     if (!selection.outputs || !(await hasUndeclaredFiles(context, run))) await reportFetched(context, run)

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { asRoostError, mainFileOf } from '../../../overlay/index.ts'
+import { asRoostError, mainFileOf, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { parentOf } from '../../data/folders/index.ts'
 import { ItemLayout, itemOf } from '../../data/merge/index.ts'
@@ -18,7 +18,7 @@ import { parseElementId, submittedIdOf } from '../../protocol/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { fetchItemDirectories, findJob, shortId } from '../../client/index.ts'
 import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
-import { findPlan } from './plan.ts'
+import { findPlan, missingUnitsError } from './plan.ts'
 import { currentResultsOf } from './repeated-elements.ts'
 import { someOf } from './report.ts'
 import { resultSource } from './source.ts'
@@ -34,19 +34,26 @@ export interface ItemResults {
   readonly source: ResultSource
 }
 
+interface Arranging {
+  readonly to?: string
+  readonly selection?: Selection | undefined
+  /** Called for another run of the array that cannot be listed, so that a clash with it goes unnoticed. Default: throw. */
+  readonly onUnlisted?: (error: RoostError) => void
+}
+
 /** Arranges the results of an array or an element for one tree. Returns undefined if they all keep their names. */
 export async function arrangeByItem(
   context: CommandContext,
   plan: ResultPlan,
   written: Listing,
-  { to, selection }: { readonly to?: string; readonly selection?: Selection | undefined },
+  { to, ...options }: Arranging,
 ): Promise<ItemResults | undefined> {
   if (!plan.isArray && !parseElementId(plan.id)) return undefined
   // Results can outlive the job's log, which has its labels and items.
   const hasLog = plan.missingCount === undefined
   const layout =
     ItemLayout.requestedBy(hasLog ? (await findJob(context, plan.id)).labels : {}) ??
-    (plan.isArray && (await ItemLayout.neededBy([written.entries, ...(await listOtherRuns(context, plan, selection))])))
+    (plan.isArray && (await ItemLayout.neededBy([written.entries, ...(await listOtherRuns(context, plan, options))])))
   if (!layout) return undefined
   const items = await fetchItemDirectories(context, plan.id).catch((thrown: unknown) => {
     const text = `the directories have numbers, because the items of job ${shortId(plan.id)} cannot be read`
@@ -83,15 +90,26 @@ function withPrivateParents({ entries }: Listing, layout: ItemLayout, to: string
 async function listOtherRuns(
   context: CommandContext,
   { id }: ResultPlan,
-  selection: Selection | undefined,
+  { selection, onUnlisted }: Arranging,
 ): Promise<Listing['entries'][]> {
   const lists: Listing['entries'][] = []
-  for (const other of [...runsCompletedBy(context, id), ...partialRerunsOf(context, id)]) {
-    // The merge keeps both versions of a file that clashes with a run which cannot be listed.
-    const found = await findPlan(context, other).catch(() => undefined)
-    const units = found ? (await currentResultsOf(context, found)).plan.units : []
-    lists.push((await listResults(resultSource(context, other), units, { ...selection, hashes: true })).entries)
-  }
+  for (const other of [...runsCompletedBy(context, id), ...partialRerunsOf(context, id)])
+    try {
+      const { plan } = await currentResultsOf(context, await findPlan(context, other))
+      const { entries, failures } = await listResults(resultSource(context, other), plan.units, {
+        ...selection,
+        hashes: true,
+      })
+      lists.push(entries)
+      const failure = failures[0]?.error ?? missingUnitsError(plan)
+      if (failure) throw failure
+    } catch (thrown) {
+      const { code, message, hint } = asRoostError(thrown)
+      const text = `cannot tell which results of job ${shortId(id)} belong in item directories, because its run ${shortId(other)} cannot be listed: ${message}`
+      const error = new RoostError(code, text, { cause: thrown, ...(hint !== undefined && { hint }) })
+      if (!onUnlisted) throw error
+      onUnlisted(error)
+    }
   return lists
 }
 

@@ -26,8 +26,9 @@ import { findPlan, ownPlan } from './plan.ts'
 import { resultSource } from './source.ts'
 
 /**
- * An array's items are signed with it, so one that builds on other jobs is submitted only when those have ended. Their
- * results are merged into the folder first, if they can matter. The items are then the matches in what the array starts from.
+ * An array's items are signed with it. So if it builds on other jobs, and the command waits for it anyway or it has no items
+ * yet, it is submitted only when those have ended. Their results are merged into the folder first, if they can matter. The
+ * items are then the matches in what the array starts from. stale-items.ts checks those that were listed earlier.
  */
 
 /** Waits for the jobs whose files an array sees, and lists its items again. Its `stage.results` must be complete. */
@@ -42,7 +43,7 @@ export async function withFinalItems<Job extends Expanded>(
   // Elements that are paired with those of another array start one by one.
   const copies = (stage.results ?? []).filter((reference) => !reference.endsWith(SAME_ELEMENT))
   for (const id of [...copies, ...(await dependenciesInPlace(context, description))]) {
-    const state = await stateAtEnd(context, id, name)
+    const state = await stateAtEnd(context, id, name, early)
     const isUnmet = after.some((one) => one.job === id && one.on === (state === 'done' ? 'failed' : 'done'))
     // The grid cancels it without running an element, and tells the jobs after it.
     if (isUnmet && afterMode !== 'any' && !(early.isMissing && early.each.table)) return job
@@ -65,14 +66,17 @@ async function dependenciesInPlace(context: CommandContext, { after = [] }: JobD
   return ids
 }
 
-async function stateAtEnd(context: CommandContext, id: string, arrayName: string): Promise<string> {
+async function stateAtEnd(
+  context: CommandContext,
+  id: string,
+  arrayName: string,
+  { isMissing }: EarlyItems,
+): Promise<string> {
   const job = await findJob(context, id)
   if (isFinal(job.state)) return job.state
   const status = job.state === 'running' ? job.status : `${job.status}: ${inLocalTime(job.reason)}`
-  context.output.progress(
-    `waiting for job ${shortId(id)} (${status}) to list the items of ${arrayName}; keep this command running, or use --list-now`,
-    'warning',
-  )
+  const purpose = isMissing ? `because ${arrayName} has no items yet` : `to list the items of ${arrayName}`
+  context.output.progress(`waiting for job ${shortId(id)} (${status}) ${purpose}; keep this command running`, 'warning')
   const ended = await jobEnd(context, job).catch((thrown: unknown) => {
     if (!context.signal.aborted) throw asRoostError(thrown)
     throw new RoostError('CANCELLED', `interrupted before ${arrayName} was submitted`, {

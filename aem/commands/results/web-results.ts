@@ -4,6 +4,7 @@ import { listResults, unitLabel, type Listing, type ResultSource, type ResultUni
 import { readActionRequest } from '../../client/index.ts'
 import { findPlan } from './plan.ts'
 import { resultSource } from './source.ts'
+import { staleItemsError } from './stale-items.ts'
 import { findRuns, listRuns, type Runs } from './web-listing.ts'
 import { forViewing } from '../arguments.ts'
 
@@ -42,6 +43,8 @@ export async function listForPage(context: CommandContext, request: Request): Pr
   const plan = await findPlan(viewing, id, attempt)
   const runs = attempt === undefined ? await findRuns(viewing, plan) : { plans: [plan], omissions: [] }
   const { files, omissions, failures } = await filesOf(viewing, runs)
+  const stale = plan.isArray && plan.after?.length ? await staleItemsError(viewing, plan.id) : undefined
+  if (stale) omissions.push(stale.message)
   return {
     files: files.map(({ unit, ...file }) => ({ ...file, node: unit.node, unitId: unit.unitId, unit: unitLabel(unit) })),
     omissions,

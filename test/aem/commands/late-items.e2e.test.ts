@@ -1,4 +1,3 @@
-import { readdirSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Machine } from '../../support/machine.ts'
 import { gridOf } from '../../support/machines.ts'
@@ -41,15 +40,81 @@ test.each([
   }
 })
 
-test("--detach waits for a queued job, and the items are its results plus the user's edits", async () => {
+test("a followed run waits for a queued job, and the items are its results plus the user's edits", async () => {
   const project = new Project(owner, { job: pipeline({ run: 'echo >parts/new' }), 'parts/old': '', 'parts/kept': '' })
   const first = (await project.sh('roost submit --hold job')).stdout.trim()
-  const sweep = project.start('roost', 'run', '--detach', '--after', first, '--each', 'parts/*', '--', 'echo')
+  const sweep = project.start('roost', 'run', '-k', '--after', first, '--each', 'parts/*', '--', 'echo')
   await sweep.printed(/waiting for job/)
   await project.sh(`rm parts/old; touch parts/mine; roost job release ${first}`)
   const { status, stdout, stderr } = await sweep.ended
+  expect([status, stdout], stderr).toEqual([0, 'parts/kept\nparts/mine\nparts/new\n'])
+})
+
+test('--detach waits only if nothing matches yet, and says so', async () => {
+  const project = new Project(owner, { job: pipeline({ run: SPLIT }), in: '1\n2\n', table: 'a,b\n1,2,3\n' })
+  const first = (await project.sh('roost submit --hold job')).stdout.trim()
+  const malformed = await project.sh(`roost run --detach --after ${first} --each-row table -- echo {a}`)
+  expect(malformed).toMatchObject({ stdout: '', stderr: expect.stringContaining('table:2') })
+  const sweep = project.start('roost', 'run', '--detach', '--after', first, '--each', 'parts/*', '--', 'cat')
+  await sweep.printed(/waiting for job .* has no items yet/)
+  await project.sh(`roost job release ${first}`)
+  const { status, stdout, stderr } = await sweep.ended
   expect(status, stderr).toBe(0)
-  expect((await project.sh(`roost logs -f -k ${stdout}`)).stdout).toBe('parts/kept\nparts/mine\nparts/new\n')
+  expect((await project.sh(`roost logs -f -k ${stdout}`)).stdout).toBe('1\n2\n')
+})
+
+test.each([
+  ['parts/*', 'created 1 file (parts/ac)'],
+  [{ lines: 'list' }, 'rewrote list'],
+])('submit lists %j at once, and the array fails if the step before it changes that', async (each, change) => {
+  const jobs = pipeline(
+    { name: 'split', run: SPLIT, hold: true },
+    { name: 'fit', each, run: 'mkdir -p out; cp {} out/{/}', after: 'split' },
+    { name: 'sum', run: 'cat out/* >sum', after: 'fit' },
+  )
+  const project = new Project(owner, { jobs, in: '1\n2\n' })
+  await project.sh(`roost run --here '${SPLIT}'`)
+  const submit = async (): Promise<string[]> => {
+    const ids = (await project.sh('roost submit jobs')).stdout.trim().split('\n')
+    await project.sh(`roost job release ${ids[0]}`)
+    return ids
+  }
+  const same = await project.sh(`roost get --wait ${(await submit())[2]}`)
+  expect(same.status, same.stderr).toBe(0)
+  project.write('in', '1\n2\n3\n')
+  const [, fit, sum] = await submit()
+  for (const [command, status] of [
+    [`wait ${fit}`, 1],
+    [`get --wait ${sum}`, 7],
+    [`get ${fit}`, 7],
+    [`rerun --same ${fit}`, 1],
+  ] as const)
+    expect(await project.sh(`roost ${command}`)).toMatchObject({ status, stderr: expect.stringContaining(change) })
+  expect(await project.sh(`roost rerun ${fit} && cat out/*`)).toMatchObject({ status: 0, stdout: '1\n2\n3\n' })
+})
+
+test('an array whose elements follow their counterparts fails if those add items', async () => {
+  const jobs = pipeline(
+    { name: 'make', array: '1', run: 'echo >parts/new' },
+    { name: 'fit', each: 'parts/*', run: 'cat {}', after: [{ job: 'make', on: 'corresponding' }] },
+  )
+  const outcome = await new Project(owner, { jobs, 'parts/old': '' }).sh('roost submit --wait jobs')
+  expect(outcome).toMatchObject({ status: 1, stderr: expect.stringContaining('created 1 file (parts/new)') })
+})
+
+test("the check sees an earlier array's results in the directories of their items", async () => {
+  const jobs = pipeline(
+    { name: 'make', array: '1-2', run: 'echo $ROOST_ARRAY_INDEX >plot.txt' },
+    { name: 'top', each: '*.txt', run: 'cat {}', after: 'make' },
+    { name: 'below', each: 'by-item/*/plot.txt', run: 'cat {}', after: 'make' },
+  )
+  const project = new Project(owner, { jobs, 'a.txt': '', 'by-item/old/plot.txt': '' })
+  const [, top, below] = (await project.sh('roost submit jobs')).stdout.split('\n')
+  expect(await project.sh(`roost wait ${top}`)).toMatchObject({ status: 0 })
+  expect(await project.sh(`roost wait ${below}`)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('created 2 files'),
+  })
 })
 
 test('the results of a job that has ended match, fetched or not, but not after the user has deleted them', async () => {
@@ -62,14 +127,16 @@ test('the results of a job that has ended match, fetched or not, but not after t
   expect(typo).toMatchObject({ stdout: '', stderr: expect.stringContaining('no file matches prats/*') })
 })
 
-test('results that cannot change the items are not fetched, and --list-now does not wait', async () => {
+test('results that cannot change the items are not fetched, and --detach does not wait for them', async () => {
   const project = new Project(owner, { job: pipeline({ run: 'echo built >tool' }), 'data/a': '' })
   const first = (await project.sh('roost submit --hold job')).stdout.trim()
-  const sweep = `roost run --detach --after ${first} --each 'data/*'`
-  const early = (await project.sh(`${sweep} --list-now -- cat tool`)).stdout.trim()
-  const late = (await project.sh(`roost job release ${first} >&2; ${sweep} -- cat tool`)).stdout.trim()
-  expect(readdirSync(project.path).toSorted()).toEqual(['data', 'job'])
-  for (const id of [early, late]) expect((await project.sh(`roost logs -f ${id}`)).stdout).toBe('built\n')
+  const sweep = `roost run --after ${first} --each 'data/*'`
+  const early = (await project.sh(`${sweep} --detach -- cat tool`)).stdout.trim()
+  // The element sees the submitter's folder before the command fetches anything at its end.
+  const late = await project.sh(`roost job release ${first} >&2; ${sweep} -- sh -c 'cat tool; ls ${project.path}' sh`)
+  expect(late).toMatchObject({ status: 0, stdout: 'built\ndata\njob\n' })
+  const followed = await project.sh(`roost logs -f ${early} && roost wait ${early} >&2`)
+  expect(followed).toMatchObject({ status: 0, stdout: 'built\n' })
 })
 
 test('after a failed step the array is cancelled, and its rerun lists the items of the repaired step', async () => {

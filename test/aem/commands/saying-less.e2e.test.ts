@@ -2,7 +2,9 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { JOB_STATES } from '../../../aem/protocol/index.ts'
 import { Machine, type Outcome } from '../../support/machine.ts'
+import { Project } from './project.ts'
 
 const [m1, m2] = [new Machine({ ROOST_NAME: 'm1' }), new Machine({ ROOST_NAME: 'm2' })]
 const ON_M2 = ['--where', 'Name == "m2"']
@@ -72,6 +74,21 @@ test.each([[['--', 'no-solver', '-v']], [['no-solver -v']], [['--array', '1-2', 
   },
 )
 
+test('wait names the machine that lacks a program', async () => {
+  const id = (await project().run('--detach', '--', 'no-solver')).stdout.trim()
+  expect(await m1.run('wait', id)).toMatchObject({
+    status: 127,
+    stderr: expect.stringContaining('not found on m2; bring it'),
+  })
+})
+
+test('the note about the active environment comes once', async () => {
+  const folder = new Project(m1, { 'v/pyvenv.cfg': '', 'v/bin/true': '' })
+  const run = (): Promise<Outcome> => folder.sh('VIRTUAL_ENV=$PWD/v roost run -- true </dev/null')
+  expect((await run()).stderr).toContain('the active environment')
+  expect((await run()).stderr).toMatch(/^job .*\n$/)
+})
+
 test('a path outside the folder, or a link to one, gets a hint that works', async () => {
   mkdirSync(join(m1.home, 'scratch'))
   writeFileSync(join(m1.home, 'scratch/x.csv'), 'rows\n')
@@ -93,13 +110,15 @@ test('find names a machine that misses one condition', async () => {
     .toContain('m2 misses only `Rack < 2`: it has Rack = 2')
 })
 
-test('completion knows job ids, machines and volumes', async () => {
+test('completion knows job ids, states, machines and volumes', async () => {
   const completed = async (...words: string[]): Promise<string[]> =>
     (await m1.json('completion', 'bash', '--', ...words)).candidates.map(({ word }: { word: string }) => word)
   const { id } = await m1.json('run', '--', 'true')
   await m1.json('fs', 'create', 'home')
   expect(await completed('logs', id.slice(0, 6))).toEqual([id.slice(0, 10)])
   expect((await completed('ps', '--node', '')).sort()).toEqual(['m1', 'm2'])
+  expect(await completed('ps', '--state', '')).toEqual(JOB_STATES)
+  expect(await completed('ps', '--state', 'queued,ru')).toEqual(['queued,running'])
   expect(await completed('fs', 'health', '')).toEqual(['home'])
   expect(await completed('fs', 'ls', 'h')).toEqual(['home:/'])
 })
