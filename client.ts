@@ -15,7 +15,6 @@ import {
 import {
   Api,
   JobHandle,
-  listUnfetched,
   Objects,
   plainFetch,
   requireExactNumbers,
@@ -42,7 +41,7 @@ import {
   type FindQuery,
 } from './node/client/index.ts'
 import { loadSettings, selectContext, stateDirOf } from './node/config/index.ts'
-import type { CoreRoutes, FindReply, FoundNode } from './node/api/index.ts'
+import type { CoreRoutes, FindReply, FoundNode, UpgradeReport } from './node/api/index.ts'
 import type { Fetch, SignedStatement } from './overlay/contract/index.ts'
 import { RoostError, TOKEN_PREFIX, type Plain } from './overlay/index.ts'
 
@@ -105,8 +104,10 @@ export interface RoostClient extends FileBytes {
     readonly runs?: boolean
     readonly labels?: Readonly<Record<string, string>>
   }): Promise<JobList>
-  /** Returns your ended jobs whose files have not been fetched, oldest first. It misses those that `listJobs` does. */
+  /** Returns your ended jobs whose files have not been fetched, oldest first. It misses those on nodes that do not answer. */
   unfetched(): Promise<JobHandle[]>
+  /** Returns the build that an admin offers, and whether it is an upgrade. The machine's owner accepts it with `roost upgrade`. */
+  upgradeOffer(): Promise<UpgradeReport>
   /** Names the run that wrote a local file, and says whether its inputs have changed since. */
   origin(path: string): Promise<FileOrigin>
   topic<Data = unknown>(name: string, options?: { readonly space?: string }): Topic<Data>
@@ -208,7 +209,11 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
       const pairs = Object.entries(labels).map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
       return api.json('/jobs', { query: { all, runs, label: pairs.join(',') || undefined } })
     },
-    unfetched: () => listUnfetched(api),
+    async unfetched() {
+      const { jobs } = await api.json<JobList>('/jobs', { query: { unfetched: true } })
+      return jobs.map(({ id }) => new JobHandle(api, id)).toReversed()
+    },
+    upgradeOffer: () => api.json('/upgrade'),
     origin: (path) => api.json('/jobs/origin', { body: { path: resolve(path) } }),
     topic: (name, { space = 'default' } = {}) => new Topic(sharedApi, name, space),
     objects: new Objects(sharedApi, 'default'),

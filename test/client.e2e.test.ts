@@ -167,6 +167,21 @@ test("a sweep matches the results of the job before it, and puts each item's res
   await expect(client.run('echo {}', { ...sweep, results: '../out' })).rejects.toMatchObject({ code: 'USAGE' })
 })
 
+test('a wait fails if the job before a sweep has outdated its items', async () => {
+  const directory = folderWith({ 'x.part': '' })
+  const after = await client.run('touch y.part', { here: true, directory, hold: true })
+  const sweep = await client.run('echo {}', { directory, after, each: '*.part' })
+  await after.release()
+  await expect(sweep.wait({ download: false })).rejects.toMatchObject({
+    code: 'CONFLICT',
+    message: expect.stringContaining('created 1 file (y.part)'),
+  })
+})
+
+test('reads the upgrade offer', async () => {
+  expect(await client.upgradeOffer()).toMatchObject({ state: 'none', running: { version: expect.any(String) } })
+})
+
 test('refuses a number that JavaScript has rounded', async () => {
   const fields = { labels: { seed: Number(1799084839339285351n) } }
   for (const start of [() => client.run('true', fields), () => client.submit({ run: 'true', env: fields.labels })])

@@ -4,9 +4,9 @@ import { asRoostError } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isWithin } from '../data/disk/index.ts'
 import { wasSentFrom } from '../data/results/index.ts'
-import { commandText, isLauncher } from '../protocol/index.ts'
+import { commandText, hasUnfetchedResults, isLauncher } from '../protocol/index.ts'
 import type { JobList, JobSummary } from '../service/index.ts'
-import { forEachUntilFailure, REQUESTS_AT_ONCE, signedJob } from '../client/index.ts'
+import { forEachUntilFailure, JOBS_COUNT_MAX, requestJson, REQUESTS_AT_ONCE, signedJob } from '../client/index.ts'
 import { userIdOf } from './job-filters.ts'
 
 /** Tells the user's runs apart: by what each ran, and by the project that it came from. */
@@ -28,6 +28,22 @@ export async function withRuns(context: CommandContext, list: JobList, known: Ru
     known,
   )
   return { ...list, jobs: list.jobs.map((job) => (known.has(job.id) ? { ...job, run: known.get(job.id) } : job)) }
+}
+
+/** Lists the user's ended jobs whose files have not been fetched, newest first. A job's children are its own to fetch. */
+export async function listUnfetched(context: CommandContext, filters = new URLSearchParams()): Promise<JobList> {
+  const user = await userIdOf(context, 'me')
+  const query = new URLSearchParams({
+    ...Object.fromEntries(filters),
+    all: 'true',
+    user,
+    limit: String(JOBS_COUNT_MAX),
+  })
+  const list = await requestJson<JobList>(context, `/jobs?${query}`)
+  const isOwn = (filters.get('user') ?? user) === user
+  const jobs = list.jobs.filter((job) => isOwn && !job.parent && hasUnfetchedResults(job))
+  const limit = Number(filters.get('limit') ?? Infinity)
+  return { ...list, jobs: jobs.slice(0, limit), isWhole: list.isWhole && jobs.length <= limit }
 }
 
 /** Adds the descriptions of some of the user's jobs to `known`, apart from those that cannot be read in time. */

@@ -12,4 +12,3 @@ export { Objects, type ObjectChange, type SharedObject, type Transaction } from 
 export { run, type RunOptions } from './run.ts'
 export type { Subscription } from './subscription.ts'
 export { Topic, type TopicMessage } from './topic.ts'
-export { listUnfetched } from './unfetched.ts'

@@ -2,11 +2,9 @@ import { join } from 'node:path'
 import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
-import { isFinal } from '../../protocol/index.ts'
-import type { Job, JobList } from '../../service/index.ts'
-import { findJob, jobEnd, JOBS_COUNT_MAX, requestJson, requireCoverage, shortId } from '../../client/index.ts'
-import { userIdOf } from '../job-filters.ts'
-import { currentProject, isOfProject } from '../own-runs.ts'
+import type { Job } from '../../service/index.ts'
+import { findJob, jobEnd, requireCoverage, shortId } from '../../client/index.ts'
+import { currentProject, isOfProject, listUnfetched } from '../own-runs.ts'
 import { get, type GetOptions } from './get.ts'
 import { logs } from './logs.ts'
 import { findPlan } from './plan.ts'
@@ -33,7 +31,7 @@ export async function getCommand(
   if (options.unfetched ? words.length > 0 : words.length === 0)
     throw new RoostError('USAGE', 'give either jobs or --unfetched', { hint: 'for example, `roost get @last`' })
   const { jobs, paths } = options.unfetched
-    ? { jobs: await listUnfetched(context), paths: [] }
+    ? { jobs: await unfetchedHere(context), paths: [] }
     : await split(context, words)
   const isSeveral = options.unfetched === true || jobs.length > 1
   if (isSeveral && (options.follow || options.list))
@@ -100,15 +98,13 @@ function isJob(context: CommandContext, word: string): Promise<boolean> {
 }
 
 /** Lists the user's ended jobs whose files have not been fetched, oldest first. In a project, it leaves out those of others. */
-export async function listUnfetched(context: CommandContext): Promise<string[]> {
-  const query = new URLSearchParams({ all: 'true', user: await userIdOf(context, 'me'), limit: String(JOBS_COUNT_MAX) })
-  const list = await requestJson<JobList>(context, `/jobs?${query}`)
+async function unfetchedHere(context: CommandContext): Promise<string[]> {
+  const list = await listUnfetched(context)
   requireCoverage(context, list, 'the list of unfetched jobs')
   const project = currentProject(context)
   const ids: string[] = []
   const elsewhere = new Set<string>()
-  for (const { id, state, results, parent } of list.jobs.toReversed()) {
-    if (!isFinal(state) || !results?.hasFiles || results.isFetched || results.holders.length === 0 || parent) continue
+  for (const { id } of list.jobs.toReversed()) {
     const plan = project === undefined ? undefined : await findPlan(context, id)
     const folder = plan && (localFolderOf(context, plan) ?? plan.folder?.directory)
     if (folder === undefined || isOfProject(folder, project!)) ids.push(id)

@@ -1,7 +1,7 @@
 import { z } from '@hono/zod-openapi'
 import type { CommandContext, Output, PlainRoutes } from '../../../overlay/contract/index.ts'
 import { asRoostError, requireScope, RoostError } from '../../../overlay/index.ts'
-import { loadLogs, sharesOutput, watchJob } from '../results/index.ts'
+import { loadLogs, sharesOutput, staleItemsOf, watchJob } from '../results/index.ts'
 import { jobFileSchema } from '../../description/schema/index.ts'
 import { JOB_ACTIONS, READ_ACTION, type JobAction } from '../../protocol/index.ts'
 import { jobListQuerySchema, jobListSchema, jobSchema, whySchema, prospectSchema } from '../../service/http/index.ts'
@@ -26,7 +26,7 @@ import { prepareRequest, submit, usesLocalFiles, fieldsOf } from './submit.ts'
 import { addTraceRoutes } from './trace-routes.ts'
 import { openTunnel } from './tunnel.ts'
 import { ownJob, waitFor } from './wait.ts'
-import { withRuns } from '../own-runs.ts'
+import { listUnfetched, withRuns } from '../own-runs.ts'
 import { estimateLinked } from '../launch/index.ts'
 
 const BYTES = { type: 'application/octet-stream', reply: z.string().openapi({ format: 'binary' }) }
@@ -100,12 +100,18 @@ function addJobRoutes(router: PlainRouter): void {
           .stringbool()
           .optional()
           .openapi({ description: 'Add `run` to your own jobs. It needs the scope `jobs`.' }),
+        unfetched: z
+          .stringbool()
+          .optional()
+          .openapi({
+            description: 'List only your ended jobs whose files have not been fetched, without the children of jobs.',
+          }),
       }),
       reply: jobListSchema,
     },
     async ({ client, scopes, request, query }) => {
       if (query.runs && scopes) requireScope(scopes, 'jobs', "reading jobs' commands")
-      const list = await listJobs(client, new URL(request.url).searchParams)
+      const list = await (query.unfetched ? listUnfetched : listJobs)(client, new URL(request.url).searchParams)
       return query.runs ? withRuns(client, list) : list
     },
   )
@@ -120,11 +126,17 @@ function addJobRoutes(router: PlainRouter): void {
       operationId: 'waitForJob',
       scope: 'jobs',
       summary: 'Wait until a job has started or ended',
-      description: 'At the timeout, the reply is the job as it is, so check its `state`.',
+      description:
+        'At the timeout, the reply is the job as it is, so check its `state`. Fails with `CONFLICT` if an array has run over items that its dependencies had changed.',
       query: schemas.waitQuerySchema,
       reply: jobSchema,
     },
-    ({ client, id, query }) => waitFor(client, id, query),
+    async ({ client, id, query }) => {
+      const job = await waitFor(client, id, query)
+      const stale = job.state === 'done' && job.description?.each && (await staleItemsOf(client, job.id))
+      if (stale) throw stale
+      return job
+    },
   )
   router.add(
     'GET /jobs/{id}/why',

@@ -62,12 +62,6 @@ json jobs_from(const session& grid, const std::string& path) {
   return reply.at("jobs");
 }
 
-bool is_unfetched(const json& summary) {
-  if (summary.contains("parent") || !summary.contains("endedAtMs") || !summary.contains("results")) return false;
-  const json& results = summary.at("results");
-  return results.at("hasFiles") == true && results.at("isFetched") == false && !results.at("holders").empty();
-}
-
 }  // namespace
 
 job::job(session grid, std::string id, json request)
@@ -187,13 +181,8 @@ job service::get_job(const std::string& id) const {
 std::vector<std::string> service::list() const { return column(jobs_from(session_, "/jobs?limit=20000"), "id"); }
 
 std::vector<job> service::unfetched() const {
-  const json jobs = jobs_from(session_, "/jobs?limit=20000&all=true&runs=true");
-  // Only the caller's newest jobs have `run`.
-  const auto own = std::find_if(jobs.begin(), jobs.end(), [](const json& one) { return one.contains("run"); });
   std::vector<job> found;
-  for (const json& one : jobs)
-    if (own != jobs.end() && one.at("owner") == own->at("owner") && is_unfetched(one))
-      found.push_back({session_, one.at("id"), nullptr});
+  for (const json& one : jobs_from(session_, "/jobs?unfetched=true")) found.push_back({session_, one.at("id"), nullptr});
   std::reverse(found.begin(), found.end());
   return found;
 }

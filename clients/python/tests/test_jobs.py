@@ -154,3 +154,7 @@ def test_runs_once_per_row_and_lists_the_job_by_machine(grid, tmp_path):
     assert job.wait().exit_code == 0
     assert [(tmp_path / name).read_text() for name in ("a b", "c")] == ["9223372036854775809", "1.0"]
     assert job.id in [one.id for one in grid.list_jobs(all=True, node="alice-pc")]
+
+
+def test_reads_the_upgrade_offer(grid):
+    assert grid.upgrade_offer()["state"] == "none"

@@ -56,6 +56,8 @@ final class Checks {
     assert sweep.diff(folder, true).get("inputs").asList().get(0).get("patch").asString().contains("+b");
     assert job.diff(sweep, false).get("variables").asList().get(0).get("name").asString().equals("A");
 
+    assert grid.upgradeOffer().get("state").asString().equals("none");
+
     SharedObjects shared = new SharedObjects(grid);
     shared.transact(
         change -> {

@@ -74,6 +74,8 @@ static void check(const char* held_id) {
   assert(sweep.diff("cpp-sweep", true).at("inputs").at(0).at("patch").get<std::string>().find("+b") != std::string::npos);
   assert(job.diff(sweep).at("variables").at(0).at("name") == "A");
 
+  assert(grid.upgrade_offer().at("state") == "none");
+
   const roost::objects shared(grid);
   int attempts = 0;
   shared.transact([&](roost::transaction& change) {

@@ -29,6 +29,9 @@ class session {
   /// Calls any JSON route of the API, such as `call("GET", "/nodes")`.
   json call(const std::string& method, const std::string& path, const json& body = nullptr) const;
 
+  /// Returns the `offer` of a build, its `state` here and what is `running`. The owner accepts it with `roost upgrade`.
+  json upgrade_offer() const { return call("GET", "/upgrade"); }
+
   const endpoint& get_endpoint() const noexcept { return endpoint_; }
 
  private:

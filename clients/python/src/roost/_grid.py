@@ -94,18 +94,22 @@ class Grid:
         `runs` adds the command, folder and branch of your own jobs, as `details["run"]`.
         """
         label = ",".join(f"{name}={quote(value, safe='')}" for name, value in (labels or {}).items())
-        reply = self.api.get("/jobs", all=all, label=label or None, node=node, runs=runs, placedOn=True)
-        if reply["unreached"] or reply.get("isDegraded") or not reply["isWhole"]:
-            log.warning("roost: the list of jobs may be incomplete; `roost ps` says why")
-        return [status_from(job) for job in reply["jobs"]]
+        jobs = self._list(all=all, label=label or None, node=node, runs=runs, placedOn=True)
+        return [status_from(job) for job in jobs]
 
     def unfetched(self) -> list[Job]:
         """Returns your ended jobs whose files have not been fetched, oldest first."""
-        jobs = [job.details for job in self.list_jobs(all=True, runs=True)]
-        # Only the caller's newest jobs have `run`.
-        caller = next((job["owner"] for job in jobs if "run" in job), None)
-        own = [job for job in reversed(jobs) if job["owner"] == caller and "endedAtMs" in job and "parent" not in job]
-        return [Job(self.api, job["id"], is_found=True) for job in own if _is_unfetched(job.get("results"))]
+        return [Job(self.api, job["id"], is_found=True) for job in reversed(self._list(unfetched=True))]
+
+    def _list(self, **query: Any) -> list[dict[str, Any]]:
+        reply = self.api.get("/jobs", **query)
+        if reply["unreached"] or reply.get("isDegraded") or not reply["isWhole"]:
+            log.warning("roost: the list of jobs may be incomplete; `roost ps` says why")
+        return list(reply["jobs"])
+
+    def upgrade_offer(self) -> dict[str, Any]:
+        """Returns the `offer` of a build, its `state` here and what is `running`. `roost upgrade` accepts it."""
+        return dict(self.api.get("/upgrade"))
 
     def origin(self, path: str | os.PathLike[str]) -> FileOrigin:
         """Names the run that wrote a local file, and says whether its inputs have changed since."""
@@ -145,10 +149,6 @@ class Grid:
     def objects_in(self, space: str) -> Objects:
         """Returns the shared objects of a space that was created with `roost space create`."""
         return Objects(self, space)
-
-
-def _is_unfetched(results: Mapping[str, Any] | None) -> bool:
-    return bool(results and results["hasFiles"] and not results["isFetched"] and results["holders"])
 
 
 def _reconnect(address: str | None) -> Grid:

@@ -5,7 +5,6 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 
 /** Creates and finds jobs. */
 public final class JobService {
@@ -39,17 +38,8 @@ public final class JobService {
 
   /** Returns your ended jobs whose files have not been fetched, oldest first. */
   public List<Job> unfetched() {
-    List<Json> jobs = jobsFrom("/jobs?limit=20000&all=true&runs=true").asList();
-    // Only the caller's newest jobs have `run`.
-    Optional<Json> caller = jobs.stream().filter(job -> !job.get("run").isNull()).findFirst();
     List<Job> found = new ArrayList<>();
-    for (Json job : jobs) {
-      boolean isOwn = caller.isPresent() && job.get("owner").equals(caller.get().get("owner"));
-      Json results = job.get("results");
-      if (!isOwn || !job.get("parent").isNull() || job.get("endedAtMs").isNull() || results.isNull()) continue;
-      boolean hasFiles = results.get("hasFiles").asBoolean() && !results.get("holders").asList().isEmpty();
-      if (hasFiles && !results.get("isFetched").asBoolean()) found.add(new Job(session, job.get("id").asString(), null));
-    }
+    for (String id : jobsFrom("/jobs?unfetched=true").column("id")) found.add(new Job(session, id, null));
     Collections.reverse(found);
     return found;
   }

@@ -46,6 +46,11 @@ public final class Session {
     this.usesPort = endpoint.url() != null;
   }
 
+  /** Returns the {@code offer} of a build, and its {@code state} here. The owner accepts it with {@code roost upgrade}. */
+  public Json upgradeOffer() {
+    return get("/upgrade");
+  }
+
   /** Calls any JSON route of the API, such as {@code call("GET", "/nodes", null)}. */
   public Json call(String method, String path, Object body) {
     if (body == null) return json(open(new Request(method, path, Map.of()), new byte[0]));
