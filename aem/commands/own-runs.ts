@@ -7,14 +7,21 @@ import { wasSentFrom } from '../data/results/index.ts'
 import { commandText, hasUnfetchedResults, isLauncher } from '../protocol/index.ts'
 import type { JobList, JobSummary } from '../service/index.ts'
 import { forEachUntilFailure, JOBS_COUNT_MAX, requestJson, REQUESTS_AT_ONCE, signedJob } from '../client/index.ts'
+import { readHistory, writeHistory } from './history.ts'
 import { userIdOf } from './job-filters.ts'
 
 /** Tells the user's runs apart: by what each ran, and by the project that it came from. */
 
-/** How many of the newest jobs are described. Each costs a signed request. */
+/** How many of the newest jobs are described. Each costs a signed request, until the history has it. */
 export const DESCRIBED_COUNT_MAX = 200
 /** How long a list waits for descriptions. Without one, it still shows the job. */
 const WAIT_MS = 5_000
+
+/** How many descriptions the history keeps, so that lists with different filters do not displace each other's. */
+const REMEMBERED_COUNT_MAX = 1_000
+
+/** A description does not change, except that a script's command has the job's name. */
+type Remembered = Pick<JobSummary, 'id' | 'name' | 'run'>
 
 export type Runs = Map<string, JobSummary['run']>
 
@@ -22,12 +29,25 @@ export type Runs = Map<string, JobSummary['run']>
 export async function withRuns(context: CommandContext, list: JobList, known: Runs = new Map()): Promise<JobList> {
   const user = list.jobs.length > 0 ? await ownIdOf(context) : undefined
   const own = list.jobs.filter(({ owner, reserved }) => owner === user && !reserved).slice(0, DESCRIBED_COUNT_MAX)
-  await describeRuns(
-    context,
-    own.filter(({ id, isStale }) => !known.has(id) && !isStale),
-    known,
-  )
+  const missing = own.filter(({ id }) => !known.has(id))
+  if (missing.length > 0) await describeOnce(context, `${user}.runs`, missing, known)
   return { ...list, jobs: list.jobs.map((job) => (known.has(job.id) ? { ...job, run: known.get(job.id) } : job)) }
+}
+
+/** Like `describeRuns`, but asks only for the jobs that the history lacks under `key`, and adds those to it. */
+async function describeOnce(
+  context: CommandContext,
+  key: string,
+  jobs: readonly JobSummary[],
+  known: Runs,
+): Promise<void> {
+  const stored = readHistory(context, key)
+  const remembered = new Map((Array.isArray(stored) ? (stored as Remembered[]) : []).map((one) => [one.id, one]))
+  for (const { id, name } of jobs) if (remembered.get(id)?.name === name) known.set(id, remembered.get(id)!.run)
+  const asked = jobs.filter(({ id, isStale }) => !known.has(id) && !isStale)
+  await describeRuns(context, asked, known)
+  const added = asked.filter(({ id }) => known.has(id)).map(({ id, name }) => ({ id, name, run: known.get(id) }))
+  if (added.length > 0) writeHistory(context, key, [...remembered.values(), ...added].slice(-REMEMBERED_COUNT_MAX))
 }
 
 /** Lists the user's ended jobs whose files have not been fetched, newest first. A job's children are its own to fetch. */
