@@ -11,6 +11,8 @@ export interface AuditEvent {
   /** What was acted on. Ids of members and nodes are shown as names, here and in `detail`. */
   readonly object?: string | undefined
   readonly detail?: string | undefined
+  /** Further objects of the same step. They share one record, and a search shows each as an event of its own. */
+  readonly others?: readonly Pick<AuditEvent, 'object' | 'detail'>[] | undefined
   /** The node that sent the request. Default: this one. */
   readonly from?: PeerId | undefined
   /** An error code. Default: `ok`. */
@@ -31,7 +33,11 @@ export interface Audit {
 
 export const AUDIT_TEXT_CHARS_MAX = 512
 
+/** The most `others` in one record. */
+export const AUDIT_OTHERS_COUNT_MAX = 256
+
 const text = shape.text(AUDIT_TEXT_CHARS_MAX)
+const objectFields = { object: shape.optional(text), detail: shape.optional(text) }
 export const auditTime = shape.integer(0, 8e15)
 
 export const auditRecordShape = shape.record({
@@ -40,8 +46,8 @@ export const auditRecordShape = shape.record({
   action: text,
   result: text,
   member: shape.optional(shape.peerId),
-  object: shape.optional(text),
-  detail: shape.optional(text),
+  ...objectFields,
+  others: shape.optional(shape.list(shape.record(objectFields), AUDIT_OTHERS_COUNT_MAX)),
   from: shape.optional(shape.peerId),
   /** The listener of a local request (see `Caller.via`), or `console`. */
   via: shape.optional(text),
@@ -52,8 +58,13 @@ export const auditRecordShape = shape.record({
 })
 export type AuditRecord = ShapeOf<typeof auditRecordShape>
 
-/** A record with the node that signed it. Roster statements are signed by members, and have no node. */
-export type AuditEntry = AuditRecord & { readonly node?: PeerId }
+/** One event of a record, with the node that signed it. Roster statements are signed by members, and have no node. */
+export type AuditEntry = Omit<AuditRecord, 'others'> & { readonly node?: PeerId }
+
+/** Returns the number of events in a record. */
+export function eventsCountOf({ others }: Pick<AuditEvent, 'others'>): number {
+  return 1 + (others?.length ?? 0)
+}
 
 export const AUDIT_COUNT_MAX = 10_000
 

@@ -92,5 +92,9 @@ export async function searchNode(
 /** Returns a batch's entries, newest first. */
 function entriesOf({ chain, records }: Batch): AuditEntry[] {
   const { node } = partsOfChain(chain)
-  return records.map((record) => ({ ...record, node })).reverse()
+  return records
+    .flatMap(({ object, detail, others = [], ...same }) =>
+      [{ ...(object && { object }), ...(detail && { detail }) }, ...others].map((one) => ({ ...same, ...one, node })),
+    )
+    .reverse()
 }

@@ -3,6 +3,7 @@ import { RoostError } from '../error/index.ts'
 import { partsOfChain, type Batch, type BatchSigner } from './batch.ts'
 import type { ChainStore } from './chain-store.ts'
 import { FAULTS_COUNT_MAX, type AuditReply, type ChainFault } from './messages.ts'
+import { eventsCountOf } from './record.ts'
 import type { Ask } from './search.ts'
 
 /** The most chains that one node may report. */
@@ -40,7 +41,7 @@ export async function checkChain(store: ChainStore, chain: string, self: PeerId)
       faults.push({ kind: 'gap', from: next, to: index - 1 })
     if (last?.index === index - 1 && signer.hashOf(last) !== batch.previous)
       faults.push({ kind: 'fork', from: last.index, to: last.index })
-    recordsCount += batch.records.length
+    for (const record of batch.records) recordsCount += eventsCountOf(record)
     next = index + 1
     last = batch
   }

@@ -44,6 +44,19 @@ describe('a search', () => {
     for (const [query, objects] of cases) expect(await grid.objects(0, query), JSON.stringify(query)).toEqual(objects)
   })
 
+  test.each([
+    ['short', ''],
+    ['long', 'é'.repeat(400)],
+  ])('shows each of the %s objects that share records as an event of its own', async (_, padding) => {
+    const grid = await start({ owners: 'ab' })
+    const all = Array.from({ length: 600 }, (_, at) => ({ object: `v:/${at}.${padding}`, detail: `sizeBytes=${at}` }))
+    await grid.record(0, { ...all[0], others: [...all.slice(1), { object: 'bare' }] })
+    expect(await grid.objects(1)).toEqual([...all.map(({ object }) => object), 'bare'])
+    expect((await grid.search(1, { object: 'v:/7.' })).entries).toMatchObject([{ ...all[7], member: BOB }])
+    expect((await grid.search(1, { object: 'bare' })).entries[0]).not.toHaveProperty('detail')
+    expect((await grid.verify(1)).chains).toMatchObject([{ recordsCount: 601 }])
+  })
+
   test('pages through more records than fit in a message', async () => {
     const grid = await start({ owners: 'ab' })
     for (let count = 0; count < 200; count++) await grid.record(0, { object: `${count}`, detail: 'é'.repeat(900) }, 1)

@@ -69,24 +69,45 @@ const DETAILS = [
   'keep',
 ]
 
-/** Applies a command and records it. Every replica does so, because the leader may be the member's own machine. */
-export function applyAudited<Reply>(
-  state: CatalogState,
-  command: CatalogCommand,
-  { index, peer, isReplay }: ApplyContext,
-  apply: () => Reply,
-): Reply {
-  const { audit } = state.host
-  if (!audit || isReplay || ACTIONS[command.type] === null) return apply()
-  const volume = volumeOf(state, command)
-  const same = { id: `${volume.slice(-32)}/${index}`, atMs: command.atMs }
-  try {
-    const reply = apply()
-    audit.record({ ...eventOf(command, volume), ...same, member: command.by, from: peer })
-    return reply
-  } catch (thrown) {
-    recordRefusal(state, command, peer, thrown, same)
-    throw thrown
+/**
+ * Records what one command does. Every replica does so, because the leader may be the member's own machine. Consecutive
+ * changes of one kind share a record.
+ */
+export class CommandAudit {
+  readonly #state: CatalogState
+  readonly #context: ApplyContext
+  #run: (AuditEvent & { readonly others: AuditEvent[] }) | undefined
+
+  constructor(state: CatalogState, context: ApplyContext) {
+    this.#state = state
+    this.#context = context
+  }
+
+  /** Applies the command, or one of its changes. */
+  apply<Reply>(command: CatalogCommand, apply: () => Reply): Reply {
+    const { index, peer, isReplay } = this.#context
+    if (!this.#state.host.audit || isReplay || ACTIONS[command.type] === null) return apply()
+    const volume = volumeOf(this.#state, command)
+    const same = { id: `${volume.slice(-32)}/${index}`, atMs: command.atMs }
+    try {
+      const reply = apply()
+      const event = eventOf(command, volume)
+      if (event.action === this.#run?.action) this.#run.others.push(event)
+      else {
+        this.flush()
+        this.#run = { ...event, ...same, member: command.by, from: peer, others: [] }
+      }
+      return reply
+    } catch (thrown) {
+      recordRefusal(this.#state, command, peer, thrown, same)
+      throw thrown
+    }
+  }
+
+  /** Records the changes so far. Call it when the command has ended, even with an error. */
+  flush(): void {
+    if (this.#run) this.#state.host.audit?.record(this.#run)
+    this.#run = undefined
   }
 }
 
@@ -140,15 +161,13 @@ function volumeOf(state: CatalogState, command: CatalogCommand): string {
 function eventOf(command: CatalogCommand, volume: string): AuditEvent {
   const name = volumeNameOf(volume)
   const fields: Readonly<Record<string, unknown>> = command
-  const places = ['place', 'from', 'to'].flatMap((key) =>
-    typeof fields[key] === 'object' ? [fields[key] as Place] : [],
-  )
+  const places = [fields['place'], fields['from'], fields['to']].filter((one) => typeof one === 'object') as Place[]
   if (command.type === 'put-key' && command.source.type === 'copy') places.push({ path: command.source.key })
   const steps = command.type === 'merge' ? command.changes.filter(({ action }) => action.type !== 'keep') : []
   places.push(...steps.flatMap(({ from, place }) => (from ? [from, place] : [place])))
   if (typeof fields['key'] === 'string') places.push({ path: fields['key'] })
   const paths = places.map(({ at, path }) => `${name}:${at === undefined ? '' : `#${at}`}/${path.replace(/^\/+/, '')}`)
-  const details = DETAILS.flatMap((key) => (fields[key] === undefined ? [] : `${key}=${String(fields[key])}`))
+  const details = DETAILS.filter((key) => fields[key] !== undefined).map((key) => `${key}=${String(fields[key])}`)
   if ((command.type === 'set' || (command.type === 'amend' && 'metadata' in command)) && command.mode !== undefined)
     details.push(`mode=${command.mode.toString(8)}`)
   details.push(...steps.map(({ action }) => action.type))

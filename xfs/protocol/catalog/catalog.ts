@@ -1,7 +1,7 @@
 import { RoostError, VOLUME_GRANT_ACTION, type CommandHold } from '../../../overlay/index.ts'
 import type { ApplyContext, DefinedValue, GrantUse, PeerId, ReplicatedService } from '../../../overlay/index.ts'
 import { volumeNameOf } from '../objects.ts'
-import { applyAudited, auditedFormOf, recordRefusal } from './audit.ts'
+import { auditedFormOf, CommandAudit, recordRefusal } from './audit.ts'
 import { expiredReceipts, requireCurrentReceipts } from './fence.ts'
 import { ObjectUses } from './object-uses.ts'
 import { ReadLeases } from './read-leases.ts'
@@ -269,20 +269,25 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
 
   apply(command: CatalogCommand, context: ApplyContext): CatalogReply {
     const { lastId } = this.#state.changes
-    const reply = this.#state.authorizations.under(command, () =>
-      withAdvice(this.#state, command.by, () => this.#applyAudited(command, context)),
-    )
-    this.#authors.note(lastId, command, context.peer)
-    return reply
+    const audit = new CommandAudit(this.#state, context)
+    try {
+      const reply = this.#state.authorizations.under(command, () =>
+        withAdvice(this.#state, command.by, () => this.#applyAudited(command, context, audit)),
+      )
+      this.#authors.note(lastId, command, context.peer)
+      return reply
+    } finally {
+      audit.flush()
+    }
   }
 
-  #applyAudited(command: CatalogCommand, context: ApplyContext, isInBatch = false): CatalogReply {
-    return applyAudited(this.#state, command, context, () =>
-      confine(this.#state, command, context, () => this.#apply(command, context, isInBatch)),
+  #applyAudited(command: CatalogCommand, context: ApplyContext, audit: CommandAudit, isInBatch = false): CatalogReply {
+    return audit.apply(command, () =>
+      confine(this.#state, command, context, () => this.#apply(command, context, audit, isInBatch)),
     )
   }
 
-  #apply(command: CatalogCommand, context: ApplyContext, isInBatch: boolean): CatalogReply {
+  #apply(command: CatalogCommand, context: ApplyContext, audit: CommandAudit, isInBatch: boolean): CatalogReply {
     const { atMs, peer } = context
     if (command.type === 'found') return createVolume(this.#state, command, { peer, atMs })
     if (command.type === 'dissolve') return dissolveCatalog(this.#state, command)
@@ -324,7 +329,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return applyMountBatch(this.#state, command, context, (change, apply) => {
           const form = auditedFormOf(change, command, this.#state)
           const confined = (): number => confineChange(this.#state, change, { ...context, batch: command }, apply)
-          return form ? applyAudited(this.#state, form, context, confined) : confined()
+          return form ? audit.apply(form, confined) : confined()
         })
       case 'set-policy':
         return setPolicy(this.#state, command, by)
@@ -356,7 +361,12 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return { type: 'done' }
       case 'batch':
         for (const change of command.changes)
-          this.#applyAudited({ ...change, by: command.by, atMs: command.atMs, grantId: command.grantId }, context, true)
+          this.#applyAudited(
+            { ...change, by: command.by, atMs: command.atMs, grantId: command.grantId },
+            context,
+            audit,
+            true,
+          )
         return { type: 'done' }
       case 'make-directory':
         return makeDirectory(this.#state, command, by)
@@ -414,7 +424,7 @@ export class Catalog implements ReplicatedService<CatalogCommand, CatalogReply, 
         return writeFile(this.#state, command, by, { index, atMs })
       case 'write-files':
         return writeFiles(this.#state, command, (one) =>
-          this.#applyAudited({ ...one, grantId: command.grantId }, context, true),
+          this.#applyAudited({ ...one, grantId: command.grantId }, context, audit, true),
         )
       case 'draft':
         return addToDraft(this.#state, command, by, { index, atMs })
