@@ -6,7 +6,6 @@ import {
   type AbortSignalLike,
   type PeerId,
 } from '../../../overlay/index.ts'
-import type { ParcelledObject } from '../parcel-tree.ts'
 import { ATTESTED_COUNT_MAX, BLOCK_BYTES, type Attested, type Entry } from '../catalog/index.ts'
 import { OBJECT_BYTES_MAX, ORPHAN_MS, SMALL_OBJECT_BYTES_MAX, volumeNameOf, type VolumeId } from '../objects.ts'
 import { preferHolders, rankStores, rankStripedStores, type StoreOffer } from '../placement.ts'
@@ -14,7 +13,7 @@ import { Chains } from './chains.ts'
 import { splitIntoChunks } from './chunking.ts'
 import type { DataHost } from './data-host.ts'
 import { LinkedAbort } from './linked-abort.ts'
-import type { Objects, PutOptions } from './objects.ts'
+import type { Objects, Parcel, PutOptions } from './objects.ts'
 import { isFullError, putWhenFreed } from './reclaimer.ts'
 import { Resumption } from './resumption.ts'
 import { requireRoom, requireRoomForUpload, type MeasureStore } from './room-check.ts'
@@ -73,7 +72,7 @@ export interface UploadOptions {
   readonly offers: readonly StoreOffer[]
   readonly resumption?: Resumption | undefined
   /** Says that the bytes are a parcel of these objects, which are encrypted already. */
-  readonly parcel?: readonly ParcelledObject[]
+  readonly parcel?: Pick<Parcel, 'objects' | 'root'>
   /** Called before waiting for full stores. It throws if that is pointless. */
   readonly checkRoom?: () => Promise<void> | undefined
   readonly signal: AbortSignalLike
@@ -296,8 +295,8 @@ export class FileWriter {
         ? await stores.offersFor(quorumCount)
         : cached
     const object = parcel ? bytes : cipher.encrypt(bytes)
-    const hash = parcel?.[0]?.hash ?? host.hash(object)
-    for (const one of parcel ?? [{ hash }]) volume.uploads.begin(one.hash, signal)
+    const hash = parcel?.objects[0]?.hash ?? host.hash(object)
+    for (const one of parcel?.objects ?? [{ hash }]) volume.uploads.begin(one.hash, signal)
     const ranked = stripeCount
       ? rankStripedStores(hash, offers, { path, count: stripeCount * copiesCount })
       : rankStores(hash, offers)
@@ -328,7 +327,7 @@ export class FileWriter {
           const signature = await volume.withCapability('write', (capability) => {
             const send = (isThere: boolean, ending: AbortSignalLike) => {
               const transfer = { capability, timeoutMs: PUT_MS, signal: ending }
-              if (parcel) return objects.putParcel(place, { volume: id, objects: parcel, bytes }, transfer)
+              if (parcel) return objects.putParcel(place, { volume: id, ...parcel, bytes }, transfer)
               const options = { ...transfer, isThere, isHashed: true }
               const ask = async (more?: Partial<PutOptions>) =>
                 (await objects.put(place, { volume: id, hash }, object, { ...options, ...more })).signature

@@ -1,5 +1,4 @@
 import { asRoostError, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { ParcelTree } from '../parcel-tree.ts'
 import { isParcelSigned } from '../parcel.ts'
 import { isAcknowledged, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
@@ -68,16 +67,12 @@ export class GridObjects implements Objects {
     throw new RoostError('SIGNATURE_INVALID', `store ${store} sent an invalid acknowledgement for object ${hash}`)
   }
 
-  async putParcel(
-    store: PeerId,
-    { volume, objects, bytes }: Parcel,
-    { capability, ...options }: TransferOptions,
-  ): Promise<Uint8Array> {
+  async putParcel(store: PeerId, parcel: Parcel, { capability, ...options }: TransferOptions): Promise<Uint8Array> {
     const { host, own, ask } = this.#dependencies
+    const { volume, objects, root, bytes } = parcel
     const request = { method: 'put', name: { volume, hash: objects[0]!.hash }, capability, isParcel: true } as const
-    if (store === host.self) return own.answer(store, request, { body: bytes })
+    if (store === host.self) return own.putParcel(store, request, bytes, parcel)
     const signature = await ask(store, request, bytes, options)
-    const { root } = new ParcelTree(objects, host.runtime.crypto)
     if (isParcelSigned({ volume, store, root }, signature, host.runtime.crypto)) return signature
     throw new RoostError('SIGNATURE_INVALID', `store ${store} sent an invalid acknowledgement for a parcel`)
   }

@@ -5,7 +5,7 @@ import { signParcel, unpackParcel } from '../parcel.ts'
 import { acknowledge, type Acknowledgement, type ObjectName } from '../objects.ts'
 import type { DataHost } from './data-host.ts'
 import type { GetOptions, Allocate, ObjectStore, StorePutOptions } from './object-store.ts'
-import { PERMIT_CONTEXT, type AskObjects, type CheckCapability, type ObjectRequest } from './objects.ts'
+import { PERMIT_CONTEXT, type AskObjects, type CheckCapability, type ObjectRequest, type Parcel } from './objects.ts'
 import type { Reclaimer } from './reclaimer.ts'
 
 /** The limit on fetches from other stores. It leaves buffers for serving theirs, so two stores cannot deadlock. */
@@ -63,7 +63,7 @@ export class LocalObjects {
   ): Promise<Uint8Array> {
     const { method, name, capability, isUnchecked, base, via } = request
     if (method === 'get') return this.get(this.#holderOf(caller, request), capability, name, { allocate, isUnchecked })
-    if (request.isParcel) return this.#putParcel(caller, request, body)
+    if (request.isParcel) return this.putParcel(caller, request, body)
     if (via === undefined) return (await this.put(caller, capability, name, body, { base })).signature
     const bytes = await this.#fetch(caller, via, request)
     const { signature } = await this.put(caller, capability, name, bytes)
@@ -71,12 +71,21 @@ export class LocalObjects {
     return signature
   }
 
-  /** Stores the objects of a parcel under their hashes, and signs for them all. */
-  async #putParcel(caller: PeerId, { name, capability }: ObjectRequest, body: Uint8Array): Promise<Uint8Array> {
+  /** Stores the objects of a parcel under their hashes, and signs for them all. This node's writer has `hashed` them. */
+  async putParcel(
+    caller: PeerId,
+    { name, capability }: ObjectRequest,
+    body: Uint8Array,
+    hashed?: Pick<Parcel, 'objects' | 'root'>,
+  ): Promise<Uint8Array> {
     const { host, store, check, reclaimer } = this.#dependencies
     const { volume } = name
     await check(capability, caller, name, 'write')
-    const parts = unpackParcel(body).map((bytes) => ({ hash: host.hash(bytes), bytesCount: bytes.length, bytes }))
+    const parts = unpackParcel(body).map((bytes, at) => ({
+      hash: hashed?.objects[at]!.hash ?? host.hash(bytes),
+      bytesCount: bytes.length,
+      bytes,
+    }))
     // The caller reuses the buffer, so no put may outlast this call.
     const outcomes = await Promise.allSettled(
       parts.map(({ hash, bytes }) => {
@@ -87,7 +96,7 @@ export class LocalObjects {
     const failure = outcomes.find((outcome) => outcome.status === 'rejected')
     if (failure) throw failure.reason
     const { crypto } = host.runtime
-    return signParcel({ volume, store: host.self, root: new ParcelTree(parts, crypto).root }, crypto)
+    return signParcel({ volume, store: host.self, root: hashed?.root ?? new ParcelTree(parts, crypto).root }, crypto)
   }
 
   /** Returns the node whose capability a reader may use. */

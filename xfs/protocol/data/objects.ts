@@ -20,6 +20,8 @@ export interface Objects {
 export interface Parcel {
   readonly volume: VolumeId
   readonly objects: readonly ParcelledObject[]
+  /** The root of their `ParcelTree`. */
+  readonly root: Uint8Array
   readonly bytes: Uint8Array
 }
 

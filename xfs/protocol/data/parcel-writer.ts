@@ -71,14 +71,14 @@ export class ParcelWriter {
       const object = target.cipher.encrypt(bytes)
       if (volume.recentChunks.findBase(object)) return []
       parcelBytes += costOf(bytes)
-      return [{ at, object, hash: host.hash(object), bytesCount: object.length }]
+      return [{ at, object, hash: host.hash(object) }]
     })
     const upload = taken.length > 1 && (await this.#send(volume, taken, { ...target, path, signal }))
     if (!upload) return stored
-    const tree = new ParcelTree(taken, host.runtime.crypto)
+    const { tree, ...receipts } = upload
     for (const [position, { at, object, hash }] of taken.entries()) {
       volume.recentChunks.add(object, { hash, stores: [...upload.stores.keys()] })
-      stored[at] = { ...upload, hash, bytes: chunks[at]!.length, proof: tree.proofOf(position) }
+      stored[at] = { ...receipts, hash, bytes: chunks[at]!.length, proof: tree.proofOf(position) }
     }
     return stored
   }
@@ -127,18 +127,20 @@ export class ParcelWriter {
     volume: VolumeSession,
     objects: readonly { readonly hash: string; readonly object: Uint8Array }[],
     { offers, neededCount, path, signal }: Target & Pick<UploadOptions, 'path' | 'signal'>,
-  ): Promise<Pick<StoredObject, 'stores' | 'fence'> | undefined> {
-    const { writer } = this.#dependencies
-    const parcel = objects.map(({ hash, object }) => ({ hash, bytesCount: object.length }))
+  ): Promise<(Pick<StoredObject, 'stores' | 'fence'> & { readonly tree: ParcelTree }) | undefined> {
+    const { writer, host } = this.#dependencies
+    const listed = objects.map(({ hash, object }) => ({ hash, bytesCount: object.length }))
+    const tree = new ParcelTree(listed, host.runtime.crypto)
+    const parcel = { objects: listed, root: tree.root }
     const bytes = packParcel(objects.map(({ object }) => object))
     const upload = await writer.begin(volume, bytes, { path, offers, parcel, signal })
     let isStored = false
     try {
       await writer.settle([upload])
       isStored = upload.stores.size >= neededCount
-      return isStored ? { stores: upload.stores, fence: upload.fence } : undefined
+      return isStored ? { stores: upload.stores, fence: upload.fence, tree } : undefined
     } finally {
-      if (!isStored) volume.uploads.release(parcel.map(({ hash }) => hash))
+      if (!isStored) volume.uploads.release(listed.map(({ hash }) => hash))
     }
   }
 }
