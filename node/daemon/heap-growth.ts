@@ -4,15 +4,13 @@ import { busyShareMeter } from './idle-gc.ts'
 
 /**
  * Tunes V8's heap growth. A machine's memory is meant for jobs, so the heap normally grows slowly and releases free
- * pages. Under load that causes a full marking pass every 1 to 2 s, about 12% of the daemon's time. A small heap is
- * therefore allowed to grow faster while the daemon is busy.
+ * pages. Under load that causes a full marking pass every 1 to 2 s, about 15% of the daemon's time. A busy daemon
+ * may therefore collect a fixed amount of garbage between passes.
  */
 
-/**
- * The largest heap, including garbage, that may grow faster. It keeps a busy daemon no larger than an idle one with a
- * lot of state.
- */
-export const RELAXED_BYTES_MAX = 100 * 2 ** 20
+/** The garbage that a busy daemon may keep. More saves marking passes, and adds to its peak memory. */
+export const BUSY_GARBAGE_BYTES = 72 * 2 ** 20
+const GROWTH_PERCENT = { min: 20, max: 150, step: 10 } as const
 /**
  * The event loop utilisation that counts as busy. It is low so that it also applies to several daemons on few cores.
  */
@@ -24,8 +22,7 @@ export const CHECK_MS = 1_000
  * first check. Memory saver mode releases empty pages, which are a third of the heap after a burst of jobs. During
  * start-up it would double the number of full collections.
  */
-const TIGHT = '--heap-growing-percent=20 --memory-saver-mode'
-const RELAXED = '--heap-growing-percent=60 --no-memory-saver-mode'
+const TIGHT = `--heap-growing-percent=${GROWTH_PERCENT.min} --memory-saver-mode`
 
 export interface Heap {
   /** Returns the event loop utilisation since the previous call. */
@@ -41,9 +38,15 @@ export interface Heap {
 export function relaxHeapWhileBusy({ busyShare, usedBytes, setFlags }: Heap = ofThisProcess()): void {
   let flags: string | undefined
   repeat(() => {
-    const wanted = busyShare() >= BUSY_SHARE_MIN && usedBytes() <= RELAXED_BYTES_MAX ? RELAXED : TIGHT
+    const wanted = busyShare() >= BUSY_SHARE_MIN ? busyFlags(usedBytes()) : TIGHT
     if (wanted !== flags) setFlags((flags = wanted))
   }, CHECK_MS)
+}
+
+function busyFlags(usedBytes: number): string {
+  const { min, max, step } = GROWTH_PERCENT
+  const percent = Math.min(max, step * Math.floor((100 * BUSY_GARBAGE_BYTES) / usedBytes / step))
+  return percent > min ? `--heap-growing-percent=${percent} --no-memory-saver-mode` : TIGHT
 }
 
 function ofThisProcess(): Heap {
