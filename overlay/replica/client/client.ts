@@ -15,6 +15,14 @@ const GROUP_CLIENT_DEFAULTS: GroupClientOptions = {
   waitingCountMax: 4_096,
 }
 
+/**
+ * How far an attempt can grow beyond `attemptMs`. A slow link or a busy leader needs more time, but a dead leader then
+ * delays a failover for longer.
+ */
+const ATTEMPT_FACTOR_MAX = 4
+/** An attempt gets this many times as long as the last reply took. */
+const REPLY_FACTOR = 3
+
 export interface AskOptions {
   readonly timeoutMs: number
   readonly signal?: AbortSignalLike
@@ -42,6 +50,8 @@ export class GroupClient<Command, Reply, Query = Command> {
   readonly #search: MemberSearch
   #session: Promise<ClientSession> | undefined
   #usedMs = 0
+  /** How long the last successful attempt took. */
+  #replyMs = 0
 
   constructor(dependencies: GroupClientDependencies<Reply>, options: Partial<GroupClientOptions> = {}) {
     this.#dependencies = dependencies
@@ -158,7 +168,8 @@ export class GroupClient<Command, Reply, Query = Command> {
     untilMs: number,
     signal: AbortSignalLike | undefined,
   ): Promise<ReplicaReply> {
-    const { attemptMs, backoffMsMin, backoffMsMax } = this.#options
+    const { backoffMsMin, backoffMsMax } = this.#options
+    const timedOut: PeerId[] = []
     let isCertain = true
     let retriesCount = 0
     for (;;) {
@@ -175,14 +186,24 @@ export class GroupClient<Command, Reply, Query = Command> {
         await this.#search.startRound()
         continue
       }
-      const reply = await this.#search.ask(target, make(this.#group), {
-        timeoutMs: Math.min(leftMs, attemptMs),
-        signal,
-      })
-      if (reply instanceof RoostError) isCertain &&= reply.certain
-      else if (isFinal(reply)) return reply
-      else isCertain = false
+      const startMs = this.#env.nowMs
+      const timeoutMs = Math.min(leftMs, this.#attemptMs(timedOut.filter((peer) => peer === target).length))
+      const reply = await this.#search.ask(target, make(this.#group), { timeoutMs, signal })
+      if (reply instanceof RoostError) {
+        isCertain &&= reply.certain
+        if (reply.code === 'CALL_TIMEOUT') timedOut.push(target)
+      } else if (isFinal(reply)) {
+        this.#replyMs = this.#env.nowMs - startMs
+        return reply
+      } else isCertain = false
     }
+  }
+
+  /** Returns the time for one attempt. It doubles after every second timeout of a member, which may only be slow. */
+  #attemptMs(timeoutsCount: number): number {
+    const { attemptMs } = this.#options
+    const usualMs = Math.max(attemptMs, Math.ceil(REPLY_FACTOR * this.#replyMs))
+    return Math.min(ATTEMPT_FACTOR_MAX * attemptMs, usualMs * 2 ** Math.floor(timeoutsCount / 2))
   }
 
   #read(reply: ReplicaReply): Reply {

@@ -4,7 +4,7 @@ import type { ReplicaReply, ReplicaRequest } from '../model/index.ts'
 export type GroupEnv = Pick<CallEnv<ReplicaRequest, ReplicaReply>, 'call' | 'sleep' | 'rng' | 'nowMs' | 'self'>
 
 export interface GroupClientOptions {
-  /** The timeout for one attempt. A shorter one abandons a hung leader sooner but sends duplicates to a slow one. */
+  /** The least timeout for an attempt. A shorter one abandons a hung leader sooner but sends duplicates to a slow one. */
   readonly attemptMs: number
   /** The range of the exponential backoff between rounds of attempts. Jitter shortens a delay by up to half. */
   readonly backoffMsMin: number
