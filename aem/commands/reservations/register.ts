@@ -16,7 +16,7 @@ export function registerReservations(program: Command, context: CommandContext):
     .description('reserve nodes; fails unless all of them are free for that period')
     .addHelpText('after', examples('reserve create -n 4 --from 1h --for 2h --name class'))
     .requiredOption('--for <duration>', 'length of the reservation, for example 2h')
-    .option('--from <time>', 'start time, for example 2h (from now) or 2026-11-22T08:00 (default: now)')
+    .option('--from <time>', 'start time, for example 2h (from now), 16:00 or YYYY-MM-DDThh:mm (default: now)')
     .option('-w, --where <expression>', 'use only nodes that match this expression')
     .option('--rank <expression>', 'prefer nodes for which this expression is highest')
     .option('-n, --nodes <count>', 'number of nodes (default: 1)', wholeNumber)

@@ -90,7 +90,7 @@ export function addNodeCommands(
     .description('stop accepting new units on this node; running units continue')
     .addHelpText('after', examples("node drain --for 2h --reason 'new disks'"))
     .argument('[node]', 'must be this node; for another machine, see `roost node cordon`')
-    .option('--at <time>', 'start time, for example 2h (from now) or 2026-11-22T08:00 (default: now)')
+    .option('--at <time>', 'start time, for example 2h (from now), 16:00 or YYYY-MM-DDThh:mm (default: now)')
     .option('--for <duration>', 'how long to drain, for example 90m or 7d (default: until `roost node undrain`)')
     .option('--checkpoint', 'migrate jobs that support checkpoints')
     .option('--reason <text>', 'a reason, visible to all members')
