@@ -59,8 +59,8 @@ export class SweepProgress {
   }
 
   #status(): string {
-    const { leftMs } = this.#countdown
-    const percent = Math.min(99, Math.floor((100 * this.#line.tookMs) / (this.#line.tookMs + leftMs)))
+    const { leftMs, doneShare } = this.#countdown
+    const percent = Math.min(99, Math.floor(100 * doneShare))
     const [oldest] = this.#phases
     return `${percent}% done, ${leftText(leftMs)}${oldest ? `; ${nameOf(oldest[0])}: ${oldest[1]}` : ''}`
   }

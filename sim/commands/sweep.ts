@@ -63,7 +63,8 @@ class SweepCommand {
   readonly #capacity: Capacity
   /** All runs, seed by seed, so that a point that fails does so early. */
   readonly #runs: readonly Run[]
-  readonly #outcomes = new Map<Run, Outcome>()
+  /** By the key of a run. Runs with the same key are played once. */
+  readonly #outcomes = new Map<string, Outcome>()
 
   /** Validates all flags and every point, without changing anything. */
   constructor(argument: string, typed: SweepFlags, session: Session) {
@@ -96,15 +97,16 @@ class SweepCommand {
   }
 
   async run(): Promise<void> {
-    for (const run of this.#flags.fresh ? [] : this.#runs) {
+    const distinct = [...Map.groupBy(this.#runs, ({ key }) => key).values()].map(([run]) => run!)
+    for (const run of this.#flags.fresh ? [] : distinct) {
       const saved = this.#store.read(run.key)
-      if (saved !== undefined) this.#outcomes.set(run, saved)
+      if (saved !== undefined) this.#outcomes.set(run.key, saved)
     }
-    const pending = this.#runs.filter((run) => !this.#outcomes.has(run))
-    const counts = { runs: this.#runs.length, resumed: this.#outcomes.size }
+    const pending = distinct.filter(({ key }) => !this.#outcomes.has(key))
+    const counts = { runs: distinct.length, resumed: this.#outcomes.size }
     this.#announce(pending, counts)
     if (this.#flags.dryRun) return
-    const keys = this.#runs.map(({ key }) => key)
+    const keys = distinct.map(({ key }) => key)
     this.#store.open(keys)
     if (this.#flags.fresh) for (const key of keys) this.#store.remove(key)
     this.#session.interruption = RESUME_NOTE
@@ -119,7 +121,8 @@ class SweepCommand {
       display.end()
       children.close()
     }
-    await this.#report(summarise(this.#sweep, this.#runs, this.#outcomes), counts)
+    const outcomes = new Map(this.#runs.map((run) => [run, this.#outcomes.get(run.key)!]))
+    await this.#report(summarise(this.#sweep, this.#runs, outcomes), counts)
   }
 
   /** Prints the plan and its estimate. Throws if a run cannot fit in this machine's memory. */
@@ -128,7 +131,7 @@ class SweepCommand {
     const seedCount = this.#sweep.seeds.length
     const estimate = forecastOf(pending, this.#capacity, availableParallelism())
     const text = [
-      `${quantityText(counts.runs, 'runs')}: ${quantityText(counts.runs / seedCount, 'points')} with ${quantityText(seedCount, 'seeds')}`,
+      `${quantityText(counts.runs, 'runs')}: ${quantityText(this.#runs.length / seedCount, 'points')} with ${quantityText(seedCount, 'seeds')}`,
       ...(counts.resumed > 0
         ? [`resuming: ${counts.resumed} already saved in ${this.#store.directory} (--fresh discards them)`]
         : []),
@@ -180,7 +183,7 @@ class SweepCommand {
 
   #record(run: Run, outcome: Outcome, display: SweepProgress): void {
     if ('values' in outcome) this.#store.write(run.key, outcome)
-    this.#outcomes.set(run, outcome)
+    this.#outcomes.set(run.key, outcome)
     display.finish(run, outcome)
   }
 
@@ -190,7 +193,7 @@ class SweepCommand {
     const { scenario, axes, fixed, seeds, failures, paths } = summary
     if (csv !== undefined) writeOutput(csv, meansCsv(summary))
     if (runsFile !== undefined) writeOutput(runsFile, runsCsv(summary))
-    const finished = this.#runs.map((run) => ({ task: run.task, outcome: this.#outcomes.get(run)! }))
+    const finished = this.#runs.map((run) => ({ task: run.task, outcome: this.#outcomes.get(run.key)! }))
     const experiment = experimentOf(this.#sweep, finished, { version: this.#session.version, metrics })
     if (this.#flags.experiment !== undefined) writeOutput(this.#flags.experiment, experimentText(experiment))
     const outlineOf = (isFull: boolean): Outline => {

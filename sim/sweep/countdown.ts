@@ -15,10 +15,13 @@ export class Countdown {
   #tookMs = 0
   #modelledMs = 0
   #finishedMs = performance.now()
+  readonly #totalMs: number
+  #doneShare = 0
 
   constructor(runs: readonly Run[], parallelCount: number) {
     this.#pending = new Set(runs)
     this.#parallelCount = parallelCount
+    this.#totalMs = runs.reduce((sum, run) => sum + modelledMs(run), 0)
   }
 
   start(run: Run): void {
@@ -37,13 +40,32 @@ export class Countdown {
   }
 
   get leftMs(): number {
-    const nowMs = performance.now()
-    const pace = this.#modelledMs === 0 ? 1 : this.#tookMs / this.#modelledMs
-    const times = [...this.#pending].map((run) => {
-      const spentMs = nowMs - (this.#startedMs.get(run) ?? nowMs)
-      return Math.max((this.#pointMs.get(run.point) ?? pace * modelledMs(run)) - spentMs, OVERDUE_SHARE * spentMs)
-    })
+    const times = this.#estimates().map(({ leftMs }) => leftMs)
     return Math.max(times.reduce((sum, timeMs) => sum + timeMs, 0) / this.#parallelCount, ...times)
+  }
+
+  /** The share of the work that is done. Each run has a fixed part of it, so a wrong pace cannot make it go back. */
+  get doneShare(): number {
+    const doneMs = this.#estimates().reduce(
+      (sum, { run, spentMs, leftMs }) => sum + (spentMs > 0 ? (modelledMs(run) * spentMs) / (spentMs + leftMs) : 0),
+      this.#modelledMs,
+    )
+    this.#doneShare = Math.max(this.#doneShare, doneMs / this.#totalMs)
+    return this.#doneShare
+  }
+
+  #estimates(): { run: Run; spentMs: number; leftMs: number }[] {
+    const nowMs = performance.now()
+    const pending = [...this.#pending].map((run) => ({ run, spentMs: nowMs - (this.#startedMs.get(run) ?? nowMs) }))
+    // Until a run has finished, one that is overdue shows how slow the others will be at least.
+    const pace =
+      this.#modelledMs === 0
+        ? Math.max(1, ...pending.map(({ run, spentMs }) => spentMs / modelledMs(run)))
+        : this.#tookMs / this.#modelledMs
+    return pending.map(({ run, spentMs }) => {
+      const expectedMs = this.#pointMs.get(run.point) ?? pace * modelledMs(run)
+      return { run, spentMs, leftMs: Math.max(expectedMs - spentMs, OVERDUE_SHARE * spentMs) }
+    })
   }
 }
 

@@ -2,7 +2,7 @@
 import { meanInterval } from '../metrics/index.ts'
 import { labelOf, quantityText } from '../report/index.ts'
 import { isNumeric, orderedValues } from './axes.ts'
-import type { Axis, Point } from './plan.ts'
+import { type Axis, firstAffected, type Point } from './plan.ts'
 import type { PointSummary, Summary } from './summary.ts'
 
 /** The limit on the comparisons per axis. */
@@ -43,7 +43,10 @@ export function comparisonsOf(summary: Summary, paths: readonly string[]): Compa
 function compareAlong(axis: Axis, varied: readonly Axis[], summary: Summary, paths: readonly string[]): Comparison[] {
   const others = varied.filter((other) => other !== axis)
   const held: Point['values'] = Object.fromEntries(
-    others.map((other) => [other.name, orderedValues(other).at(isNumeric(other) ? -1 : 0)!]),
+    others.map((other) => [
+      other.name,
+      isNumeric(other) ? orderedValues(other).at(-1)! : firstAffected(other, axis, summary.scenario),
+    ]),
   )
   const [first, ...rest] = orderedValues(axis).flatMap((value) =>
     summary.points.filter(

@@ -93,16 +93,24 @@ function defaultProtocol({ settings }: Scenario): string {
   return settings.protocol || 'roost'
 }
 
-/** Adds a point's values to the fixed flags. Those that are not settings become parameters of `--protocol`. */
+/**
+ * Adds a point's values to the fixed flags. Those that are not settings become parameters of `--protocol`, if it has
+ * them. A protocol without a varied parameter thus has the same task at each of its values.
+ */
 function flagsOf(scenario: Scenario, fixed: Sweep['fixed'], values: Point['values']): Record<string, string> {
-  const flags = { ...fixed }
-  let parameters = ''
-  for (const [name, value] of Object.entries(values)) {
-    if (name === 'nodes' || Object.hasOwn(scenario.settings, name)) flags[name] = value
-    else parameters += `:${name}=${value}`
+  const isSetting = ([name]: [string, string]): boolean => name === 'nodes' || Object.hasOwn(scenario.settings, name)
+  const flags = { ...fixed, ...Object.fromEntries(Object.entries(values).filter(isSetting)) }
+  for (const [name, value] of Object.entries(values).filter((entry) => !isSetting(entry))) {
+    const protocol = flags['protocol'] ?? defaultProtocol(scenario)
+    if (parameterNames(protocol).includes(name)) flags['protocol'] = `${protocol}:${name}=${value}`
   }
-  if (parameters !== '') flags['protocol'] = (flags['protocol'] ?? defaultProtocol(scenario)) + parameters
   return flags
+}
+
+/** Returns a value of an axis at which another axis has an effect: for a parameter, the first protocol that has it. */
+export function firstAffected({ name, values }: Axis, varied: Axis, scenario: Scenario): string {
+  const isParameter = name === 'protocol' && varied.name !== 'nodes' && !Object.hasOwn(scenario.settings, varied.name)
+  return values.find((value) => !isParameter || parameterNames(value).includes(varied.name))!
 }
 
 /** Lists all combinations, with the last axis changing fastest. Throws `USAGE` if any of them is invalid. */

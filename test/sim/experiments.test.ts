@@ -162,7 +162,8 @@ describe("roost's parameters", () => {
       )
     expect(protocolsOf('cellSize=16,32')).toEqual(['roost:cellSize=16', 'roost:cellSize=32'])
     expect(protocolsOf('view=10', 'protocol=roost,xtreemos')).toEqual(['roost:view=10', 'xtreemos:view=10'])
-    expect(() => protocolsOf('view=10', 'protocol=roost,central')).toThrow('central has no parameter "view"')
+    expect(protocolsOf('view=10', 'protocol=roost,central')).toEqual(['roost:view=10', 'central'])
+    expect(() => protocolsOf('view=10', 'protocol=full,central')).toThrow('has no setting "view"')
   })
 })
 

@@ -109,9 +109,18 @@ test('the time left starts from the model, and then follows the pace of the runs
   nowMs = 500
   expect(countdown.leftMs).toBe(9_500)
   nowMs = 2_000
-  expect(countdown.leftMs).toBeGreaterThan(9_000)
+  expect([countdown.leftMs, countdown.doneShare]).toEqual([18_500, 0.08])
   countdown.finish(runs[0]!)
-  expect(countdown.leftMs).toBe(18_000)
+  expect([countdown.leftMs, countdown.doneShare]).toEqual([18_000, 0.1])
+})
+
+test('a parameter is compared within a protocol that has it', () => {
+  const summary = summaryOf(['protocol=central,random-walk', 'walkers=2,8'], [1, 2], ({ given }) => ({
+    'selection.findMs.p50': { central: 10, 'random-walk:walkers=2': 800 }[given.protocol!] ?? 200,
+  }))
+  expect(outlineOf(summary).findings).toContain(
+    'With random-walk, increasing the walkers from 2 to 8 lowered median query latency from 800 to 200 ms.',
+  )
 })
 
 test('intervals stay within the values that a result can take', () => {
