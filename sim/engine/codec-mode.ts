@@ -62,7 +62,7 @@ function refuseBeyond(bytesCount: number, bytesMax: number): void {
 }
 
 /** Freezes a value recursively, except for typed arrays and the keys of maps, which cannot be frozen. */
-function deepFreeze(value: unknown): unknown {
+export function deepFreeze<Value>(value: Value): Value {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || Object.isFrozen(value)) return value
   Object.freeze(value)
   for (const field of value instanceof Map ? value.values() : Object.values(value)) deepFreeze(field)

@@ -16,7 +16,7 @@ export {
 } from './latency.ts'
 export type { Network, NetworkOptions } from './network.ts'
 export type { Mount, NodeHost } from './node.ts'
-export type { Codec } from './codec-mode.ts'
+export { type Codec, deepFreeze } from './codec-mode.ts'
 export { AWAY, Simulation, type NodeOptions, type SentMessage, type SimulationOptions } from './simulation.ts'
 export type { Traffic } from './traffic.ts'
 export type { UplinkOptions, Uplinks } from './uplinks.ts'

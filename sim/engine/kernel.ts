@@ -92,6 +92,8 @@ export class Kernel {
   usesRpc = false
   /** Observes the size of everything that is sent. */
   tap: ((channel: number, bytes: number, from: number, to: number) => void) | undefined
+  /** Observes each message, request and reply just before it is handled. */
+  onArrival: ((from: number, to: number) => void) | undefined
   /** The cause of the event being handled, until the next event. It covers the event's promise callbacks. */
   cause: Cause | undefined
   /** The first mistake in the use of an env. It ends the run even if the protocol catches the error. */
@@ -277,6 +279,8 @@ export class Kernel {
   }
 
   dispatch(kind: number, target: number, origin: number, channel: number, payload: unknown): void {
+    // Local events have their node as the origin, and the reset of a connection carries no data.
+    if (this.onArrival !== undefined && origin !== target && kind !== KIND.callEnd) this.onArrival(origin, target)
     this.#inHandler = true
     if (kind === KIND.compact) this.#deliverCompact(target, origin, channel, payload as number)
     else if (kind === KIND.message) this.#deliver(target, origin, channel, payload)

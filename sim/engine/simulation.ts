@@ -129,6 +129,11 @@ export class Simulation {
     }
   }
 
+  /** Sets the listener for each message, request and reply that reaches a node. The nodes are indexes into `ids`. */
+  onArrival(listener: (from: number, to: number) => void): void {
+    this.#kernel.onArrival = listener
+  }
+
   /** Attributes the rest of the current action, and all that follows from it, to an operation. Call it inside `act`. */
   follow(operation: Operation): void {
     this.#kernel.cause = { operation, askers: undefined, stepCount: 0 }

@@ -15,7 +15,7 @@ export interface DiscoveryProtocol<Parameter extends string = string> {
   readonly timeoutMs?: number
   /** The cycles of 5 s between the last join and the first query. Default: 12. */
   readonly settleCycles?: number
-  /** Configures the protocol for one run. */
+  /** Configures the protocol for one run. Its nodes may learn of each other only through messages. */
   setup(grid: GridSetup<Parameter>): Deployment
 }
 
@@ -52,7 +52,7 @@ export interface ServerContext {
 }
 
 export interface NodeContext extends ServerContext {
-  /** This machine. It is replaced when the attributes change. */
+  /** This machine. It is replaced when the attributes change, because they are frozen. */
   readonly profile: Profile
   /** Up to three nodes that are up now. The first node of a grid has none. */
   readonly seeds: readonly PeerId[]
@@ -86,7 +86,7 @@ export interface FindRequest {
 }
 
 export interface Found {
-  /** The results. The run fails if one is repeated, or was down or did not match during the whole query. */
+  /** The results. The run fails if one is repeated, was down or did not match throughout, or cannot be known here. */
   readonly peers: readonly PeerId[]
   /** @deprecated Ignored: the simulator counts contacts. */
   readonly contactCount?: number

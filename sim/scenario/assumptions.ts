@@ -31,7 +31,7 @@ export function assumptionsOf(scenario: Scenario, settings: GivenSettings): stri
       'Queries come from honest nodes that have been up for 10 s, and are not counted if their node fails.',
     queries !== undefined && !changes && 'Attributes never change.',
     moduleFileOf(protocol) !== undefined &&
-      'A protocol module declares its own state per node. All other costs are measured.',
+      'A protocol module declares its own state per node, and its messages are measured. A node may use only machines of which news could have reached it, but the module is trusted to have sent that news.',
     uplink !== 'unlimited' && queries !== undefined && 'The grid has grown and settled before its uplinks are limited.',
     connections !== 'tcp' && lookups === undefined && 'Connections need no handshake.',
     `${uplink === 'unlimited' ? 'Bandwidth' : 'Downlinks'} and CPU time are unlimited, and no node is behind NAT.`,

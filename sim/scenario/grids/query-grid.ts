@@ -1,5 +1,5 @@
 import { type Attributes, checkAttributes } from '../../../overlay/attributes/index.ts'
-import type { Simulation } from '../../engine/index.ts'
+import { deepFreeze, type Simulation } from '../../engine/index.ts'
 import type { Population } from '../../population/index.ts'
 import type { FindRequest, Found } from '../../protocols/index.ts'
 import { GridNodes } from './grid-nodes.ts'
@@ -46,13 +46,14 @@ export abstract class QueryGrid extends GridNodes {
     return false
   }
 
+  /** Returns the truth against which results are checked. Protocols get the same object, so it is frozen. */
   attributesAt(index: number): Attributes {
-    return (this.#attributes[index] ??= this.#population.machine(index).attributes)
+    return (this.#attributes[index] ??= deepFreeze(this.#population.machine(index).attributes))
   }
 
   /** Replaces a machine's attributes. It keeps them when it restarts. */
   setAttributes(index: number, attributes: Attributes): void {
-    const checked = checkAttributes(attributes)
+    const checked = deepFreeze(checkAttributes(attributes))
     this.changes.push({ index, atMs: this.simulation.nowMs, before: this.attributesAt(index) })
     this.#attributes[index] = checked
     if (this.isUp(index)) this.announce(index, checked)

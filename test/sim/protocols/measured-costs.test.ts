@@ -8,25 +8,27 @@ import {
   type Report,
   simulate,
 } from '../../../sim/library.ts'
+import { DIRECTORY_MS, withDirectory } from './directory.ts'
 
 const SMALL = { nodes: 8, cycles: 2, queries: 10, share: 0.5 }
 const CLAIM = { peers: [], contactCount: 0, checkCount: 0, roundTripCount: 0 }
 
-/** Runs a protocol in which each node knows the two that follow it in a ring. */
+/** Runs a protocol in which each node knows the two that follow it in a ring, which a server has sent. */
 function run(
   start: (node: NodeContext, next: (step: number) => string) => DiscoveryNode['find'],
   queryWires: string[] = [],
 ): Promise<Report> {
-  const ring: string[] = []
   const protocol: DiscoveryProtocol = {
     name: 'modest',
     queryWires,
-    setup: () => ({
-      startNode(node) {
-        const place = ring.push(node.host.self) - 1
-        return { storedCount: () => 0, find: start(node, (step) => ring[(place + step) % ring.length]!) }
-      },
-    }),
+    setup: () =>
+      withDirectory((node, profiles) => {
+        const next = (step: number): string => {
+          const place = profiles.findIndex(({ peer }) => peer === node.host.self)
+          return profiles[(place + step) % profiles.length]!.peer
+        }
+        return { storedCount: () => 0, find: start(node, next) }
+      }),
   }
   return simulate('selection', { ...SMALL, protocol })
 }
@@ -93,7 +95,7 @@ test('warns if messages on a wire for queries follow from no query', async () =>
       host.mount<number, undefined, never>(
         messageWire('/batch/1'),
         {
-          start: (env) => env.wakeAfter(1_000, undefined),
+          start: (env) => env.wakeAfter(DIRECTORY_MS + 1_000, undefined),
           wake(_timer, env) {
             env.send(next(1), 1)
             env.wakeAfter(1_000, undefined)

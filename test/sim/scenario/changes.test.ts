@@ -1,29 +1,25 @@
 // @module-tag slow
 import { expect, test } from 'vitest'
-import { type DiscoveryProtocol, type Profile, type Scenario, simulate, startDiscovery } from '../../../sim/library.ts'
+import { type DiscoveryProtocol, type Scenario, simulate, startDiscovery } from '../../../sim/library.ts'
 import { selection } from '../../../sim/scenario/overlay/selection.ts'
+import { withDirectory } from '../protocols/directory.ts'
 
 const SMALL = { nodes: 30, cycles: 8, queries: 30, share: 0.3, want: 'all', population: 'uniform:3' }
 
 /** Searches the profiles with which the machines started. */
 function stale(isConfirmed: boolean): DiscoveryProtocol {
-  const profiles: Profile[] = []
   return {
     name: 'stale',
-    setup: () => ({
-      startNode({ profile, matches, confirm }) {
-        profiles.push(profile)
-        return {
-          storedCount: () => profiles.length,
-          update() {},
-          async find({ where }) {
-            const peers = profiles.filter(({ attributes }) => matches(where, attributes)).map(({ peer }) => peer)
-            const answers = await Promise.all(peers.map((peer) => confirm(peer, where)))
-            return { peers: peers.filter((_, at) => answers[at] || !isConfirmed) }
-          },
-        }
-      },
-    }),
+    setup: () =>
+      withDirectory(({ matches, confirm }, profiles) => ({
+        storedCount: () => profiles.length,
+        update() {},
+        async find({ where }) {
+          const peers = profiles.filter(({ attributes }) => matches(where, attributes)).map(({ peer }) => peer)
+          const answers = await Promise.all(peers.map((peer) => confirm(peer, where)))
+          return { peers: peers.filter((_, at) => answers[at] || !isConfirmed) }
+        },
+      })),
   }
 }
 
