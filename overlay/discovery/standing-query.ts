@@ -26,6 +26,8 @@ export interface WatchOptions {
   readonly onEvent: (event: MatchEvent) => void
   /** Repeats a node's `match` if its addresses or static attributes change. By default `match` and `unmatch` alternate. */
   readonly reportsUpdates?: boolean
+  /** Called whenever a candidate does not answer. */
+  readonly onSilent?: (peer: PeerId) => void
 }
 
 export interface StandingQueryDependencies {
@@ -238,7 +240,10 @@ export class StandingQuery {
     let reply = await attempt()
     // One lost request must not report a machine as down.
     if (reply === undefined && node.state === 'match') reply = await this.#sleep(REST_MS).then(attempt)
-    if (reply === undefined && !this.#end.aborted) onSilent(node.descriptor.peer)
+    if (reply === undefined && !this.#end.aborted) {
+      onSilent(node.descriptor.peer)
+      this.#options.onSilent?.(node.descriptor.peer)
+    }
     this.#record(node, reply)
   }
 

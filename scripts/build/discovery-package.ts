@@ -79,7 +79,7 @@ function packageFiles(): Record<string, string> {
     'index.d.ts': declarationFile(types, exported),
     'README.md': `${standalone(read(README), `# ${NAME}`)}\nThe [API reference](API.md) lists every type.\n`,
     'API.md': apiReference(types),
-    'EXPRESSIONS.md': standalone(read(EXPRESSIONS), '# Expressions'),
+    'EXPRESSIONS.md': standalone(withoutDaemon(read(EXPRESSIONS)), '# Expressions'),
     LICENSE: read('LICENSE'),
     'THIRD-PARTY-LICENSES': read(LICENCES),
     ...Object.fromEntries(example.map((file) => [`example/${basename(file)}`, read(file)])),
@@ -124,6 +124,15 @@ function apiReference({ imports, declarations }: Declarations): string {
   })
   const introduction = `The types of \`${NAME}\`, generated from its source. They use these from libp2p:`
   return `${['# API reference', introduction, code(imports.join('\n')), ...sections].join('\n\n')}\n`
+}
+
+/** Removes the commands and the attributes of the daemon from the page on expressions. */
+export function withoutDaemon(page: string): string {
+  const own = 'A peer has only the attributes that its application gives it.'
+  return page
+    .replace(/^```sh\n[^]*?^```\n\n/gm, '')
+    .replace(/^(## Node attributes\n\n)[^]*?(?=^## )/m, `$1${own}\n\n`)
+    .replace('In `roost find`', 'In a query')
 }
 
 /** Retitles a page of the manual, and turns its links to pages outside the package into plain text. */

@@ -1,4 +1,4 @@
-import type { Explanation, NodeInfo } from '../../../overlay/index.ts'
+import type { NodeInfo } from '../../../overlay/index.ts'
 
 /** Members that fail within this time of each other may have been lost to one partition. */
 const TOGETHER_MS = 30_000
@@ -16,9 +16,4 @@ export function seemsCutOff(members: readonly Pick<NodeInfo, 'state' | 'sinceMs'
     .map(({ sinceMs }) => sinceMs)
     .sort((one, other) => one - other)
   return liveCount <= 1 || lostAtMs.some((atMs, at) => (lostAtMs[at + liveCount - 1] ?? Infinity) - atMs <= TOGETHER_MS)
-}
-
-/** Returns whether at least half of the nodes that a search asked were silent. It shows a cut before gossip does. */
-export function wasMostlySilent({ silentCount, askedCount }: Pick<Explanation, 'silentCount' | 'askedCount'>): boolean {
-  return silentCount > 0 && 2 * silentCount >= askedCount
 }

@@ -47,6 +47,8 @@ export class EmbeddedNetwork {
   readonly #reporter: Reporter
   readonly #presence: CallEnv<null, null>
   readonly #known = new BoundedMap<PeerId, readonly string[]>(KNOWN_PEERS_COUNT_MAX)
+  /** What `admit` has last returned for each peer. */
+  readonly #verdicts = new BoundedMap<PeerId, boolean>(KNOWN_PEERS_COUNT_MAX)
   readonly #opening = new Set<PeerId>()
   /** The peers that `canDial` is dialing. */
   readonly #checking = new Set<PeerId>()
@@ -208,6 +210,11 @@ export class EmbeddedNetwork {
     return this.#opening.has(peer) || this.#checking.has(peer)
   }
 
+  /** Returns whether the application has chosen to leave a peer out, so that an answer without it is complete. */
+  hasRefused(peer: PeerId): boolean {
+    return this.#verdicts.get(peer) === false
+  }
+
   async admits(peer: PeerId): Promise<boolean> {
     try {
       this.scorer.requireNotBanned(peer)
@@ -216,7 +223,9 @@ export class EmbeddedNetwork {
       return false
     }
     try {
-      return await inTime(this.#admit(peerIdFromString(peer)), 'admit')
+      const isAdmitted = Boolean(await inTime(this.#admit(peerIdFromString(peer)), 'admit'))
+      this.#verdicts.renew(peer, isAdmitted)
+      return isAdmitted
     } catch (cause) {
       const message = `resourceDiscovery: refused ${peer}, because admit() failed: ${messageOf(cause)}`
       const options = { cause, data: { peer }, hint: 'return false to refuse a peer without this report' }

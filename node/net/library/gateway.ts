@@ -3,7 +3,7 @@
  * that may match. The client verifies them and asks their nodes itself, so a gateway can hide a match but cannot forge one.
  */
 import { LIVE_EXPRESSION_CHARS_MAX, RateLimit, readDescriptor, RoostError, shape } from '../../../overlay/index.ts'
-import type { CallWire, Descriptor, GossipDiscovery, PeerId, Plain, Query } from '../../../overlay/index.ts'
+import type { CallWire, Descriptor, PeerId, Plain, Query } from '../../../overlay/index.ts'
 import type { Service, Swept } from '../../../overlay/index.ts'
 import { encode } from '../../codec/index.ts'
 import { BODY_BYTES_MAX } from '../framing/index.ts'
@@ -53,11 +53,13 @@ export const candidatesWire: CallWire<CandidatesRequest, CandidatesReply> = {
   parseReply: (value) => readReply(value, 'reply'),
 }
 
+type Member = Omit<Participant, 'sweep'> & { sweep(timeoutMs: number, query: Query): Promise<Swept> }
+
 export class Gateway implements Service<CandidatesRequest, CandidatesReply> {
-  readonly #member: Participant & { readonly discovery: GossipDiscovery }
+  readonly #member: Member
   readonly #rateLimit = new RateLimit({ ...CANDIDATES_PACE, burstCount: 2 * CANDIDATES_PACE.burstCount })
 
-  constructor(member: Participant & { readonly discovery: GossipDiscovery }) {
+  constructor(member: Member) {
     this.#member = member
   }
 
@@ -66,7 +68,7 @@ export class Gateway implements Service<CandidatesRequest, CandidatesReply> {
     if (!this.#rateLimit.allows(from, member.network.host.runtime.nowMs))
       throw new RoostError('BUSY', 'too many searches from one client')
     await member.waitUntilSettled(timeoutMs / 2, member.stopped)
-    const swept = await member.discovery.candidates(timeoutMs / 2, query)
+    const swept = await member.sweep(timeoutMs / 2, query)
     const descriptors = fitting(swept.descriptors)
     const { estimatedCells: _, ...stats } = swept.stats
     const isExhausted = swept.isExhausted && descriptors.length === swept.descriptors.length

@@ -5,6 +5,7 @@ export type {
   DynamicValues,
   ResourceDiscovery,
   FindOptions,
+  MembersOptions,
   SearchSummary,
   ResourcePeer,
   WatchEvent,

@@ -1,11 +1,12 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { checkAttributes, nearest, RoostError, type Attributes, type Contact } from '../../../overlay/index.ts'
 import { publicKeyOf } from '../../keys/index.ts'
-import type { FindOptions, ResourceDiscoveryInit } from './types.ts'
+import type { FindOptions, MembersOptions, ResourceDiscoveryInit } from './types.ts'
 
 export const PROTOCOL_PREFIX = 'roost'
 /** The attribute in which a descriptor lists the names of its node's dynamic attributes. */
 export const LABELS_ATTRIBUTE = 'Dynamic'
+const TIMEOUT_MS_MAX = 3_600_000
 
 /** Throws `USAGE` for an unknown or invalid option, which JavaScript callers would otherwise never notice. */
 export function checkInit(init: ResourceDiscoveryInit): void {
@@ -43,8 +44,13 @@ export function checkOwnAttributes(entries: unknown): Attributes {
 
 export function checkFindOptions(options: FindOptions): void {
   checkNames(options, ['count', 'rank', 'except', 'timeoutMs', 'signal', 'onEnd'])
-  checkInteger('timeoutMs', options.timeoutMs, 1, 3_600_000)
+  checkInteger('timeoutMs', options.timeoutMs, 1, TIMEOUT_MS_MAX)
   if (options.except !== undefined && !Array.isArray(options.except)) throw usageError('except must be a list of peers')
+}
+
+export function checkMembersOptions(options: MembersOptions): void {
+  checkNames(options, ['timeoutMs', 'signal'])
+  checkInteger('timeoutMs', options.timeoutMs, 1, TIMEOUT_MS_MAX)
 }
 
 export function checkInteger(name: string, value: number | undefined, min: number, max: number): void {

@@ -82,7 +82,7 @@ export class OverlayClient extends Participant {
   }
 
   async sweep(timeoutMs: number): Promise<Swept> {
-    return this.#collect({ where: 'true', count: CANDIDATES_COUNT_MAX, timeoutMs })
+    return this.#collect({ where: 'true', count: CANDIDATES_COUNT_MAX, timeoutMs: allowedMs(timeoutMs) })
   }
 
   seesAll(): boolean {
@@ -97,6 +97,10 @@ export class OverlayClient extends Participant {
 
   protected override get mustJoin(): boolean {
     return true
+  }
+
+  protected isSettled(): boolean {
+    return this.hasJoined
   }
 
   protected addressesOf(): undefined {
@@ -129,10 +133,11 @@ export class OverlayClient extends Participant {
       // `#collect` has recorded the failure, and scheduled another attempt.
       return
     }
-    for (const { peer, addresses } of this.#sample)
+    for (const { peer, addresses } of this.#sample) {
       if (addresses.length > 0) this.#contacts.renew(peer, { peer, addresses })
+      this.parts.onMember(peer, true)
+    }
     this.hasJoined = true
-    this.settlesAtMs = this.nowMs
     if (!this.stopped.aborted) await this.#save()
   }
 
@@ -149,7 +154,7 @@ export class OverlayClient extends Participant {
       stats: UNANSWERED,
       more: async (moreCount: number): Promise<void> => {
         const count = Math.min(CANDIDATES_COUNT_MAX, 2 * givenCount + except.size + moreCount)
-        const timeoutMs = Math.ceil(Math.max(1, Math.min(CANDIDATES_MS_MAX, deadlineMs - this.nowMs)))
+        const timeoutMs = allowedMs(deadlineMs - this.nowMs)
         const swept = await this.#collect({ where, count, timeoutMs }).catch(() => undefined)
         if (swept === undefined || signal.aborted) return
         const { descriptors, isExhausted, stats } = swept
@@ -218,6 +223,11 @@ export class OverlayClient extends Participant {
     if (!isIdle() || spare().length === 0 || !(await this.#pool.prepare(peer, false)) || !isIdle()) return
     await Promise.all(spare().map((connection) => connection.close()))
   }
+}
+
+/** Returns the nearest time that a gateway accepts for a request. */
+function allowedMs(timeoutMs: number): number {
+  return Math.ceil(Math.max(1, Math.min(CANDIDATES_MS_MAX, timeoutMs)))
 }
 
 function refuse(): never {

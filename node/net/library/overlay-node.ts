@@ -1,17 +1,23 @@
 import { createDiscovery, DAEMON_PROBE_TIMEOUTS, ringCountFor, selectionOptionsFor } from '../../../overlay/index.ts'
 import type { Attributes, Contact, Descriptor, GossipDiscovery, NodeInfo } from '../../../overlay/index.ts'
-import type { PeerId, Swept } from '../../../overlay/index.ts'
+import type { PeerId, Query, Swept } from '../../../overlay/index.ts'
 import { Trimmer } from '../trimmer.ts'
 import { ApplicationPool } from './application-pool.ts'
 import { seemsCutOff } from './cut-off.ts'
 import { DynamicAttributes } from './dynamic-attributes.ts'
 import { candidatesWire, Gateway } from './gateway.ts'
 import { usageError } from './options.ts'
-import { delay, Participant, SETTLE_MS, SILENT_MS, type ParticipantParts } from './participant.ts'
+import { delay, Participant, SILENT_MS, type ParticipantParts } from './participant.ts'
 import { startRedialing } from './redialing.ts'
 import type { ResourceDiscoveryInit } from './types.ts'
 import { Visibility } from './visibility.ts'
 
+/**
+ * A node takes 2 s to find its first peer, since `@libp2p/bootstrap` starts after 1 s, and as long to learn its cell. That
+ * time is counted in steps, so that a blocked event loop does not use it up.
+ */
+const SETTLE_STEP_MS = 200
+const SETTLE_STEPS_COUNT = 10
 /** How long the announcement of a leave gets before the streams close. */
 const GOODBYE_MS = 300
 /** With a lower `maxConnections`, the neighbours, which are never trimmed, leave too little room for newcomers. */
@@ -37,6 +43,10 @@ export class OverlayNode extends Participant {
   #madeRoomAtMs = -Infinity
   #hasTicked = false
   #isAlone = true
+  #settleStepsCount = 0
+  /** The attempts to join that are under way, and whether one has reached a member. */
+  #greetingCount = 0
+  #hasReachedMember = false
 
   constructor(parts: ParticipantParts) {
     super(parts)
@@ -72,12 +82,14 @@ export class OverlayNode extends Participant {
       },
     )
     const { discovery } = this
-    this.#visibility = new Visibility({ network, discovery, reporter, keptCountMax: () => this.#keptCountMax })
+    this.#visibility = new Visibility({ network, discovery, reporter })
     host.serve(candidatesWire, new Gateway(this))
     if (init.dynamicAttributes) this.#offer(init.dynamicAttributes)
     discovery.watch(({ id, state }) => {
       if (id !== host.self && state === 'alive') this.#noteJoined()
+      if (state !== 'suspect') parts.onMember(id, state === 'alive')
     })
+    void this.#settle()
   }
 
   override async start(): Promise<void> {
@@ -133,12 +145,14 @@ export class OverlayNode extends Participant {
     return this.discovery.sampled().map((descriptor) => this.discovery.descriptorOf(descriptor.peer) ?? descriptor)
   }
 
-  sweep(timeoutMs: number): Promise<Swept> {
-    return this.discovery.candidates(timeoutMs)
+  async sweep(timeoutMs: number, query?: Query): Promise<Swept> {
+    const wasSettled = this.isSettled()
+    const swept = await this.discovery.candidates(timeoutMs, query)
+    return { ...swept, isExhausted: swept.isExhausted && wasSettled }
   }
 
   seesAll(): boolean {
-    if (this.nowMs < this.settlesAtMs || this.network.connectedPeers().length === 0) return false
+    if (!this.isSettled() || this.network.connectedPeers().length === 0) return false
     return !seemsCutOff(this.discovery.list(), this.nowMs)
   }
 
@@ -148,6 +162,13 @@ export class OverlayNode extends Participant {
     if (this.hasJoined) await delay(GOODBYE_MS)
     await this.network.stop()
     await this.parts.pastPeers.save(this.discovery.kept())
+  }
+
+  protected isSettled(): boolean {
+    if (this.#settleStepsCount > 0) return false
+    if (this.hasJoined) return true
+    const awaitsPastPeers = this.parts.pastPeers.contacts.length > 0 && !this.isLongIsolated
+    return !this.mustJoin && this.#greetingCount === 0 && !this.#hasReachedMember && !awaitsPastPeers
   }
 
   protected addressesOf(peer: PeerId): readonly string[] | undefined {
@@ -174,7 +195,7 @@ export class OverlayNode extends Participant {
   protected async greet(contact: Contact): Promise<void> {
     const { host, log } = this.network
     if (contact.peer === host.self) return
-    if (!this.hasJoined) this.settlesAtMs = this.nowMs + SETTLE_MS
+    this.#greetingCount++
     try {
       await this.#joinThrough(contact)
     } catch (error) {
@@ -182,6 +203,8 @@ export class OverlayNode extends Participant {
       log.debug({ peer: contact.peer, error }, 'cannot join through a peer')
       // libp2p reports a peer only once, so a node with no other way in must keep trying it.
       if (this.parts.bootstrap.length === 0 && !this.hasJoined && !this.stopped.aborted) this.discovery.seed([contact])
+    } finally {
+      this.#greetingCount--
     }
   }
 
@@ -216,13 +239,21 @@ export class OverlayNode extends Participant {
     await this.network.connect(contact.peer)
     this.#advertiseAddresses()
     this.discovery.introduce(contact)
-    this.#noteJoined()
+    this.#hasReachedMember = true
   }
 
   #noteJoined(): void {
-    if (this.#isAlone) this.settlesAtMs = this.nowMs + SETTLE_MS
+    if (this.#isAlone) void this.#settle()
     this.#isAlone = false
     this.hasJoined = true
+  }
+
+  /** Starts the time to settle, or starts it again. */
+  async #settle(): Promise<void> {
+    const isCounting = this.#settleStepsCount > 0
+    this.#settleStepsCount = SETTLE_STEPS_COUNT
+    if (isCounting) return
+    for (; this.#settleStepsCount > 0 && !this.stopped.aborted; this.#settleStepsCount--) await delay(SETTLE_STEP_MS)
   }
 
   #advertiseAddresses(): void {

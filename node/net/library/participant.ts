@@ -7,8 +7,6 @@ import { EmbeddedNetwork } from './embedded-network.ts'
 import type { PastPeers } from './past-peers.ts'
 import type { ResourceDiscoveryComponents, ResourceDiscoveryInit } from './types.ts'
 
-/** How long a node takes to find its first peer, and then to learn its cell. `@libp2p/bootstrap` starts after 1 s. */
-export const SETTLE_MS = 2_000
 /** How long a search waits for a node. It is longer than a daemon's, because an application may be busy with its own work. */
 export const SILENT_MS = 5_000
 const JOIN_POLL_MS = 50
@@ -24,6 +22,8 @@ export interface ParticipantParts {
   readonly bootstrap: readonly Contact[]
   readonly reporter: Reporter
   readonly pastPeers: PastPeers
+  /** Called when this node learns that a member is alive, or gone. */
+  readonly onMember: (peer: PeerId, isAlive: boolean) => void
 }
 
 /** A node's part in the overlay, from a start of its libp2p until the next stop. It is either a member or a client. */
@@ -32,17 +32,15 @@ export abstract class Participant {
   abstract readonly discovery: Pick<GossipDiscovery, 'find' | 'watchQuery'>
   protected readonly parts: ParticipantParts
   protected readonly tasks: Repeating[] = []
+  /** Whether this node has learned of a member from the overlay. A connection to one is not enough. */
   protected hasJoined = false
   protected joinFailure: unknown
-  /** Until this time, searches wait for the node to find a peer, or to learn its cell. */
-  protected settlesAtMs: number
   readonly #stopping = new AbortController()
   #isolatedTicksCount = 0
 
   constructor(parts: ParticipantParts) {
     this.parts = parts
     this.network = new EmbeddedNetwork(parts.components, parts.init, (peer) => this.addressesOf(peer), parts.reporter)
-    this.settlesAtMs = this.nowMs + SETTLE_MS
     setMaxListeners(0, this.stopped)
   }
 
@@ -51,10 +49,12 @@ export abstract class Participant {
   /** Returns the nodes that this node knows without asking, and a random sample of the overlay. */
   abstract known(): readonly Pick<NodeInfo, 'attributes'>[]
   abstract sampled(): readonly Descriptor[]
-  /** Collects the descriptors of all members. */
+  /** Collects the descriptors of all members. It is not exhausted if the node that collects them has not settled. */
   abstract sweep(timeoutMs: number): Promise<Swept>
   /** Returns whether this node has reason to believe that it sees the whole overlay. */
   abstract seesAll(): boolean
+  /** Returns false while this node is still learning who the members are. */
+  protected abstract isSettled(): boolean
   protected abstract addressesOf(peer: PeerId): readonly string[] | undefined
   /** Returns whether this node reaches no member, although it has reason to expect one. */
   protected abstract isIsolated(): boolean
@@ -90,18 +90,23 @@ export abstract class Participant {
       this.network.stalls.tick()
       this.tick()
       this.#isolatedTicksCount = this.isIsolated() ? this.#isolatedTicksCount + 1 : 0
-      if (this.#isolatedTicksCount >= ISOLATED_TICKS_COUNT) this.parts.reporter.report('isolation', this.unreachable())
+      if (this.isLongIsolated) this.parts.reporter.report('isolation', this.unreachable())
     }
     this.tasks.push(repeat(tick, TICK_MS))
   }
 
-  /** Waits for a new node to learn its cell. Throws `PEER_UNREACHABLE` if no bootstrap peer has answered in time. */
-  async waitUntilSettled(limitMs: number, signal: AbortSignal): Promise<void> {
+  /**
+   * Waits until this node has settled, or for a share of the time that the join has left over. The rest is the caller's.
+   * Throws `PEER_UNREACHABLE` if it has to join, and has not within `limitMs`.
+   */
+  async waitUntilSettled(limitMs: number, signal: AbortSignal, share = 1): Promise<void> {
     const untilMs = this.nowMs + limitMs
-    const isCutOff = (): boolean => this.mustJoin && !this.hasJoined
-    while (this.nowMs < untilMs && (isCutOff() || this.nowMs < this.settlesAtMs))
-      await delay(JOIN_POLL_MS).then(() => signal.throwIfAborted())
-    if (isCutOff()) throw this.unreachable()
+    const waitFor = async (isDone: () => boolean, endMs: number): Promise<boolean> => {
+      while (!isDone() && this.nowMs < endMs) await delay(JOIN_POLL_MS).then(() => signal.throwIfAborted())
+      return isDone()
+    }
+    if (!(await waitFor(() => this.hasJoined || !this.mustJoin, untilMs))) throw this.unreachable()
+    await waitFor(() => this.isSettled(), this.nowMs + share * (untilMs - this.nowMs))
   }
 
   /** Ends the searches and tasks. A subclass then stops the network. */
@@ -114,6 +119,10 @@ export abstract class Participant {
     return this.network.host.runtime.nowMs
   }
 
+  protected get isLongIsolated(): boolean {
+    return this.#isolatedTicksCount >= ISOLATED_TICKS_COUNT
+  }
+
   /** Whether this node cannot be the first of its overlay. */
   protected get mustJoin(): boolean {
     const { bootstrap } = this.parts
@@ -121,13 +130,17 @@ export abstract class Participant {
   }
 
   protected unreachable(): RoostError {
-    const addresses = this.parts.bootstrap.flatMap((contact) => contact.addresses).join(', ')
-    const isFirstTry = addresses !== '' && !this.hasJoined
-    const problem = isFirstTry ? `no bootstrap peer has answered yet: ${addresses}` : 'no member of the overlay answers'
-    return new RoostError('PEER_UNREACHABLE', problem, {
+    return new RoostError('PEER_UNREACHABLE', this.#problem(), {
       cause: this.joinFailure,
       hint: 'check that one is running, has the same protocolPrefix and admits this node',
     })
+  }
+
+  #problem(): string {
+    const { bootstrap } = this.parts
+    if (this.hasJoined || bootstrap.length === 0) return 'no member of the overlay answers'
+    if (this.network.connectedPeers().length > 0) return 'this node has reached a peer, but has not joined yet'
+    return `no bootstrap peer has answered yet: ${bootstrap.flatMap(({ addresses }) => addresses).join(', ')}`
   }
 
   protected listen: ResourceDiscoveryComponents['events']['addEventListener'] = (type, listener) =>

@@ -1,21 +1,21 @@
 import { peerDiscoverySymbol, serviceCapabilities, TypedEventEmitter } from '@libp2p/interface'
 import type { AbortOptions, PeerDiscoveryEvents, Startable } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { parseUserExpression, RoostError, shuffle } from '../../../overlay/index.ts'
-import type { Attributes, Candidate, Contact, Descriptor, MatchEvent } from '../../../overlay/index.ts'
+import { LIVE_EXPRESSION_CHARS_MAX, RoostError, shuffle } from '../../../overlay/index.ts'
+import type { Attributes, Candidate, Contact, Descriptor, MatchEvent, PeerId } from '../../../overlay/index.ts'
 import { inTime, Reporter, warn } from './callbacks.ts'
-import { wasMostlySilent } from './cut-off.ts'
 import { FoundPeers } from './found-peers.ts'
 import { registerMetrics, type ServiceMetrics } from './metrics.ts'
-import { explainUnknownNames } from './misspellings.ts'
+import { checkExpression, explainMistakes, type Peers } from './mistakes.ts'
 import { checkFindOptions, checkInit, checkInteger, checkOwnAttributes, clientAttributesError } from './options.ts'
-import { PROTOCOL_PREFIX, readBootstrap, usageError } from './options.ts'
+import { checkMembersOptions, PROTOCOL_PREFIX, readBootstrap, usageError } from './options.ts'
 import { OverlayClient } from './overlay-client.ts'
 import { OverlayNode } from './overlay-node.ts'
-import type { Participant } from './participant.ts'
+import { delay, type Participant } from './participant.ts'
 import { PastPeers } from './past-peers.ts'
 import type {
   FindOptions,
+  MembersOptions,
   ResourceDiscovery,
   ResourceDiscoveryComponents,
   ResourceDiscoveryInit,
@@ -25,6 +25,10 @@ import type {
 
 const NODE_MAJOR_MIN = 22
 const FIND_MS = 10_000
+/** How long a search may take that looks for the reason of an empty answer. */
+const EXPLAIN_MS = 3_000
+/** The pause between two attempts to list the members, and the least time for an attempt. */
+const RELIST_MS = 500
 const PEERS_COUNT_MAX = 1_000_000
 
 /**
@@ -91,7 +95,11 @@ class ResourceService extends TypedEventEmitter<PeerDiscoveryEvents> implements 
     await pastPeers.load()
     if (this.#run) return
     const init = { ...this.#init, attributes: this.#attributes }
-    const parts = { components, init, bootstrap: this.#bootstrap, reporter, pastPeers }
+    const onMember = (peer: PeerId, isAlive: boolean): void => {
+      if (isAlive) void this.#run?.found.noteMember(peer)
+      else this.#run?.found.noteGone(peer)
+    }
+    const parts = { components, init, bootstrap: this.#bootstrap, reporter, pastPeers, onMember }
     const node = init.clientMode ? new OverlayClient(parts) : new OverlayNode(parts)
     const found = new FoundPeers({
       peerStore: components.peerStore,
@@ -99,11 +107,6 @@ class ResourceService extends TypedEventEmitter<PeerDiscoveryEvents> implements 
       reporter,
       onPeer: (detail) => this.safeDispatchEvent('peer', { detail }),
     })
-    if (node instanceof OverlayNode)
-      node.discovery.watch(({ id, state }) => {
-        if (state === 'alive') void found.noteMember(id)
-        else if (state !== 'suspect') found.noteGone(id)
-      })
     this.#run = { node, found }
     await node.start()
   }
@@ -138,35 +141,30 @@ class ResourceService extends TypedEventEmitter<PeerDiscoveryEvents> implements 
   }
 
   async *find(where: string, options: FindOptions = {}): AsyncGenerator<ResourcePeer, void> {
-    checkExpression(where)
     checkFindOptions(options)
     const { count = PEERS_COUNT_MAX, rank, except = [], timeoutMs = FIND_MS, onEnd } = options
+    const texts = rank === undefined ? [where] : [where, rank]
+    texts.forEach(checkExpression)
     const { node, found } = this.#requireRun()
     const { runtime } = node.network.host
     const untilMs = runtime.nowMs + timeoutMs
     const peers = iterate<ResourcePeer>([node.stopped, options.signal], async (emit, signal) => {
-      await node.waitUntilSettled(timeoutMs / 2, signal)
+      await node.waitUntilSettled(timeoutMs, signal, 1 / 2)
       const sawAll = node.seesAll()
       const limits = () => ({ signal, timeoutMs: Math.max(1, untilMs - runtime.nowMs) })
-      let askedCount = 0
-      const { explanation, candidates } = await node.discovery.find(
+      const { explanation, candidates, rejections } = await node.discovery.find(
         { where, count, ...(rank !== undefined && { rank }) },
         {
           ...limits(),
           except: new Set(except.map(String)),
-          // This node always answers itself, which says nothing about the network.
-          onAsk: (peer) => {
-            if (peer !== runtime.self) askedCount++
-          },
           onCandidate: ({ id, attributes }) => emit(id, found.describe(id, attributes)),
         },
       )
       this.#metrics.countSearch(explanation)
-      const wasCutOff = wasMostlySilent({ silentCount: explanation.silentCount, askedCount })
-      const sawEnough = sawAll && node.seesAll() && !wasCutOff
-      const texts = rank === undefined ? [where] : [where, rank]
-      const { warnings, isMisspelt } = await this.#checkNames(node, texts, candidates, limits())
-      const complete = explanation.complete && sawEnough && !isMisspelt
+      const refused = rejections.filter(({ id, reason }) => reason === 'silent' && node.network.hasRefused(id))
+      const sawEnough = sawAll && node.seesAll() && explanation.silentCount === refused.length
+      const { warnings, isMistaken } = await this.#explain(node, texts, candidates, limits)
+      const complete = explanation.complete && sawEnough && !isMistaken
       await inTime(onEnd?.({ ...explanation, complete, warnings }), 'onEnd')
     })
     for await (const peer of peers) {
@@ -180,14 +178,18 @@ class ResourceService extends TypedEventEmitter<PeerDiscoveryEvents> implements 
     const { node, found } = this.#requireRun()
     const events = iterate<WatchEvent>([node.stopped, options.signal], async (emit, signal) => {
       await node.waitUntilSettled(Infinity, signal)
-      const { isMisspelt } = await this.#checkNames(node, [where], [], { signal, timeoutMs: FIND_MS })
+      const { isMistaken } = await this.#explain(node, [where], [], () => ({ signal, timeoutMs: FIND_MS }))
+      let hasMissed = false
+      const onSilent = (peer: PeerId): void => {
+        if (!node.network.hasRefused(peer)) hasMissed = true
+      }
       const onEvent = (event: MatchEvent): void => {
         if (event.type === 'match') emit(event.id, { type: 'match', ...found.describe(event.id, event.attributes) })
         else if (event.type === 'unmatch')
           emit(event.id, { type: 'unmatch', id: peerIdFromString(event.id), reason: event.reason })
-        else emit('', { type: 'synced', isComplete: event.isComplete && node.seesAll() && !isMisspelt })
+        else emit('', { type: 'synced', isComplete: event.isComplete && node.seesAll() && !isMistaken && !hasMissed })
       }
-      await node.discovery.watchQuery?.(where, { signal, onEvent, reportsUpdates: true })
+      await node.discovery.watchQuery?.(where, { signal, onEvent, onSilent, reportsUpdates: true })
     })
     try {
       for await (const event of events) {
@@ -203,7 +205,7 @@ class ResourceService extends TypedEventEmitter<PeerDiscoveryEvents> implements 
     checkInteger('count', count, 0, PEERS_COUNT_MAX)
     const run = this.#requireRun()
     const { node } = run
-    await node.waitUntilSettled(FIND_MS / 2, node.stopped)
+    await node.waitUntilSettled(FIND_MS, node.stopped, 1 / 2)
     const { self, rng } = node.network.host.runtime
     const unasked = shuffle(
       node.sampled().filter(({ peer }) => peer !== self),
@@ -216,48 +218,56 @@ class ResourceService extends TypedEventEmitter<PeerDiscoveryEvents> implements 
     return peers
   }
 
-  async members(): Promise<ResourcePeer[]> {
+  async members(options: MembersOptions = {}): Promise<ResourcePeer[]> {
+    checkMembersOptions(options)
+    const { timeoutMs = FIND_MS } = options
     const run = this.#requireRun()
-    await run.node.waitUntilSettled(FIND_MS / 2, run.node.stopped)
-    const { descriptors, isExhausted, stats } = await run.node.sweep(FIND_MS)
-    if (!isExhausted || stats.failedCount > 0)
-      throw new RoostError('PEER_UNREACHABLE', `resourceDiscovery: could list only ${descriptors.length} members`, {
-        hint: "try again, or use find('true'), which yields the members that answer",
-      })
-    return describeAdmitted(run, descriptors)
+    const { node } = run
+    const { runtime } = node.network.host
+    const signal = AbortSignal.any([node.stopped, options.signal ?? node.stopped])
+    const untilMs = runtime.nowMs + timeoutMs
+    do {
+      await node.waitUntilSettled(untilMs - runtime.nowMs, signal)
+      const { descriptors, isExhausted, stats } = await node.sweep(Math.max(RELIST_MS, untilMs - runtime.nowMs))
+      signal.throwIfAborted()
+      if (isExhausted && stats.failedCount === 0) return describeAdmitted(run, descriptors)
+      await delay(Math.min(RELIST_MS, Math.max(0, untilMs - runtime.nowMs)))
+    } while (runtime.nowMs < untilMs)
+    throw new RoostError(
+      'PEER_UNREACHABLE',
+      `resourceDiscovery: cannot tell within ${timeoutMs} ms who the members are`,
+      {
+        hint: "raise timeoutMs, or use find('true'), which yields the members that answer",
+      },
+    )
   }
 
-  /** Reports the attributes that no peer has. A node that is cut off cannot know them. */
-  async #checkNames(
+  /** Reports the mistakes in a query. A node that is cut off cannot know them. */
+  async #explain(
     node: Participant,
     texts: readonly string[],
-    matches: readonly Candidate[],
-    { signal, timeoutMs }: { readonly signal: AbortSignal; readonly timeoutMs: number },
-  ): Promise<{ warnings: string[]; isMisspelt: boolean }> {
-    if (!node.seesAll()) return { warnings: [], isMisspelt: false }
-    const nodes: Parameters<typeof explainUnknownNames>[1] = {
-      list: () => node.known(),
-      find: async (query, limits) => {
-        const result = await node.discovery.find(query, { signal, timeoutMs: Math.min(timeoutMs, limits.timeoutMs) })
-        // An incomplete search does not show that an attribute is unknown.
-        return result.explanation.complete ? result : { candidates: [undefined] }
-      },
+    found: readonly Candidate[],
+    limits: () => { readonly signal: AbortSignal; readonly timeoutMs: number },
+  ): Promise<{ warnings: string[]; isMistaken: boolean }> {
+    if (!node.seesAll()) return { warnings: [], isMistaken: false }
+    const findOne: Peers['findOne'] = async (where) => {
+      if (where.length > LIVE_EXPRESSION_CHARS_MAX) return undefined
+      const { signal, timeoutMs } = limits()
+      const options = { signal, timeoutMs: Math.min(timeoutMs, EXPLAIN_MS) }
+      const { candidates, explanation } = await node.discovery.find({ where, count: 1 }, options)
+      return candidates.length > 0 || explanation.complete ? candidates : undefined
     }
-    const errors = (await Promise.all(texts.map((text) => explainUnknownNames(text, nodes, matches)))).flat()
-    for (const error of errors) this.#reporter.report(`name ${String(error.data?.['name'])}`, error)
-    const isMisspelt = matches.length === 0 && errors.some(({ data }) => data?.['suggestion'] !== undefined)
-    return { warnings: errors.map(({ message }) => message), isMisspelt }
+    const peers = { known: node.known(), found, findOne, context: node.network.host.runtime }
+    const mistakes = (await Promise.all(texts.map((text) => explainMistakes(text, peers)))).flat()
+    for (const { subject, error } of mistakes) this.#reporter.report(`query ${subject}`, error)
+    const isMistaken = found.length === 0 && mistakes.some(({ isLikely }) => isLikely)
+    return { warnings: mistakes.map(({ error }) => error.message), isMistaken }
   }
 
   #requireRun(): Run {
     if (!this.#run) throw usageError('the libp2p node is not started')
     return this.#run
   }
-}
-
-function checkExpression(where: string): void {
-  if (typeof where !== 'string') throw usageError("a query must be a string, such as 'Gpus >= 1'")
-  parseUserExpression(where)
 }
 
 /** Describes and stores the nodes that `admit` accepts. No stream to them has made it decide yet. */

@@ -35,7 +35,7 @@ export interface ResourceDiscoveryInit {
    */
   readonly admit?: (peer: PeerId) => boolean | Promise<boolean>
   /**
-   * Receives the reasons why this node cannot be found, misspelt queries, invalid dynamic attributes and failures of the
+   * Receives the reasons why this node cannot be found, mistaken queries, invalid dynamic attributes and failures of the
    * callbacks above. Default: print a warning.
    */
   readonly onError?: (error: RoostError) => unknown
@@ -67,7 +67,7 @@ export interface ResourceDiscoveryComponents {
   }
 }
 
-/** The service, as it appears in `node.services`. It emits `peer` for each member of its cell and each result. */
+/** The service, as it appears in `node.services`. It emits `peer` for each result, and each member of its cell or of a client's sample. */
 export interface ResourceDiscovery extends PeerDiscovery, PeerDiscoveryProvider {
   /** This node's attributes, without the dynamic ones. */
   readonly attributes: Attributes
@@ -84,9 +84,14 @@ export interface ResourceDiscovery extends PeerDiscovery, PeerDiscoveryProvider 
   sample(count?: number): Promise<ResourcePeer[]>
   /**
    * Returns the members of all cells with their static attributes, including this node, without asking each. Throws
-   * `PEER_UNREACHABLE` if a cell does not answer.
+   * `PEER_UNREACHABLE` if the list is not complete in time.
    */
-  members(): Promise<ResourcePeer[]>
+  members(options?: MembersOptions): Promise<ResourcePeer[]>
+}
+
+export interface MembersOptions extends AbortOptions {
+  /** How long to wait for this node to join, and for every cell to answer. Default: 10,000. */
+  readonly timeoutMs?: number
 }
 
 export interface FindOptions extends AbortOptions {
@@ -99,18 +104,18 @@ export interface FindOptions extends AbortOptions {
   readonly rank?: string
   /** The nodes to leave out. */
   readonly except?: readonly PeerId[]
-  /** The time after which the search ends with the nodes found so far. Default: 10,000. */
+  /** The time after which the search ends with the nodes found so far. It includes the wait to join. Default: 10,000. */
   readonly timeoutMs?: number
   /**
    * Receives the search's statistics, which say why it ended and whether any node failed to answer. `complete` is false
-   * if this node is alone or seems to be cut off, or the query seems to be misspelt. The loop waits up to 10 s for a
-   * promise, and throws its error.
+   * if one did, if this node is alone or seems to be cut off, or if the query seems to be mistaken. The loop waits up to
+   * 10 s for a promise, and throws its error.
    */
   readonly onEnd?: (summary: SearchSummary) => void
 }
 
 export interface SearchSummary extends Explanation {
-  /** Explains each attribute in the query or rank that no peer has. */
+  /** Explains each attribute in the query or rank that no peer has, or each condition that none can evaluate. */
   readonly warnings: readonly string[]
 }
 

@@ -38,8 +38,6 @@ export interface VisibilityDependencies {
   readonly network: EmbeddedNetwork
   readonly discovery: GossipDiscovery
   readonly reporter: Reporter
-  /** Returns the number of connections that this service may keep open. */
-  readonly keptCountMax: () => number
 }
 
 export class Visibility {
@@ -69,16 +67,14 @@ export class Visibility {
     const { addresses } = discovery.own()
     const isDoubtful = this.#failuresCount > 0 && this.#failuresCount < FAILURES_COUNT
     const isNew = addresses.join() !== this.#checkedAddresses
-    const waitMs = isNew || isDoubtful || addresses.length === 0 ? RETRY_MS : AGAIN_MS
+    const waitMs = isNew || isDoubtful ? RETRY_MS : AGAIN_MS
     if (this.#isChecking || this.#env.nowMs < this.#checkedAtMs + waitMs) return
     const peer = this.#chooseChecker()
     if (peer === undefined) return
     if (isNew) this.#failuresCount = 0
-    // Without addresses, only this node's tables can change the verdict.
-    const needsPeer = isNew || addresses.length > 0
     this.#isChecking = true
     this.#checkedAtMs = this.#env.nowMs
-    void (needsPeer ? this.#check(peer, addresses) : Promise.resolve(this.#conclude(this.#listenerProblem())))
+    void this.#check(peer, addresses)
       .catch((error: unknown) => {
         this.#checkedAtMs += UNANSWERED_MS
         network.log.debug({ peer, error }, 'cannot check whether this node is visible')
@@ -103,24 +99,15 @@ export class Visibility {
       const message = `resourceDiscovery: ${problem}, so they cannot find each other`
       this.#parts.reporter.report('clock', new RoostError('USAGE', message, { hint: 'correct the wrong clock' }))
     }
-    if (addresses.length === 0) this.#conclude(this.#listenerProblem())
+    if (addresses.length === 0) this.#conclude('it has no address, so only the members that it dials can ask it')
     else this.#conclude(isReached ? undefined : `members cannot dial it at ${addresses.join(', ')}`)
-  }
-
-  /** A node without an address can be asked only over the connections that it has opened. */
-  #listenerProblem(): string | undefined {
-    const { discovery, keptCountMax } = this.#parts
-    const others = discovery.list().filter(({ id, state }) => state === 'alive' && id !== this.#env.self)
-    const reachesAll = others.length <= keptCountMax() && others.every(({ addresses }) => addresses.length > 0)
-    return reachesAll && !discovery.hasSeveralCells?.()
-      ? undefined
-      : 'it has no address, and cannot connect to all members'
   }
 
   #conclude(problem: string | undefined): void {
     this.#failuresCount = problem === undefined ? 0 : this.#failuresCount + 1
     if (this.#failuresCount < FAILURES_COUNT) return
-    const hint = "check libp2p's addresses.listen and addresses.announce and any firewall, or use a circuit relay"
+    const hint =
+      "check libp2p's addresses.listen and addresses.announce and any firewall, or use a circuit relay or clientMode"
     const message = `resourceDiscovery: some searches will miss this node, because ${problem}`
     this.#parts.reporter.report('reachability', new RoostError('PEER_UNREACHABLE', message, { hint }))
   }

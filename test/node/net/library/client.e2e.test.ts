@@ -34,6 +34,33 @@ test('a client searches and watches, is found by nobody, outlives its gateway an
   expect(() => resourceDiscovery({ clientMode: true, attributes: { Gpus: 1 } })).toThrow('advertises nothing')
 })
 
+test('an answer is not complete without a member that cannot be asked, unless that member is refused', async () => {
+  const first = await start()
+  const bootstrap = first.getMultiaddrs()
+  await start({ bootstrap })
+  const deaf = await start({ bootstrap, onError: () => {} }, { addresses: { listen: [] } })
+  await expectToFind(first, 3)
+  const picky = await start({ clientMode: true, bootstrap, admit: (peer) => !peer.equals(deaf.peerId) })
+  await expectToFind(picky, 2)
+  const client = await start({ clientMode: true, bootstrap })
+  expect(await search(client)).toEqual({ count: 2, complete: false })
+  for await (const event of client.services.resources.watch('true')) {
+    if (event.type !== 'synced') continue
+    expect(event.isComplete).toBe(false)
+    break
+  }
+})
+
+test('a client as a peer discovery announces the members', async () => {
+  const first = await start()
+  const bootstrap = first.getMultiaddrs()
+  const other = await start({ bootstrap })
+  await expectToFind(first, 2)
+  const peerDiscovery = [resourceDiscovery({ bootstrap, clientMode: true })]
+  const { peerStore } = await start({ protocolPrefix: 'other' }, { peerDiscovery })
+  await expect.poll(() => peerStore.has(other.peerId), POLL).toBe(true)
+})
+
 test('a client that joins by dialing finds the members of several cells', async () => {
   const nodes: Node[] = []
   for (let index = 0; index < 10; index++) {

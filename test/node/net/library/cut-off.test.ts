@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { seemsCutOff, wasMostlySilent } from '../../../../node/net/library/cut-off.ts'
+import { seemsCutOff } from '../../../../node/net/library/cut-off.ts'
 import type { NodeState } from '../../../../overlay/index.ts'
 
 const since = (state: NodeState, ...seconds: number[]) => seconds.map((at) => ({ state, sinceMs: at * 1_000 }))
@@ -14,13 +14,4 @@ test.each([
   ['half failed long ago', [...two, ...since('dead', 100, 100)], false],
 ])('%s', (_name, members, isCutOff) => {
   expect(seemsCutOff(members, 1_000_000)).toBe(isCutOff)
-})
-
-test('a search is in doubt if half of the nodes were silent, but not if it asked none', () => {
-  const cases = [
-    { askedCount: 0, silentCount: 0 },
-    { askedCount: 3, silentCount: 1 },
-    { askedCount: 4, silentCount: 2 },
-  ]
-  expect(cases.map(wasMostlySilent)).toEqual([false, false, true])
 })

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { query } from '../../../../node/net/library/index.ts'
-import { explainUnknownNames } from '../../../../node/net/library/misspellings.ts'
+import { checkExpression, explainMistakes } from '../../../../node/net/library/mistakes.ts'
 import { evaluate, parseExpression, scopeOf, seededRng, type Attributes } from '../../../../overlay/index.ts'
 
 function holds(text: string, attributes: Attributes): unknown {
@@ -26,6 +26,21 @@ test('a value in a query stands for exactly itself', () => {
   expect(query`member(Zone, ${['eu', '"']}) && 1-${-2} < ${3n}`).toBe('member(Zone, {"eu", "\\""}) && 1-(-2) < 3')
 })
 
+test('a query has the backslashes that were typed', () => {
+  expect(holds(query`regexp("^(r)tx-\\d+$", ${'rtx-4090'})`, {})).toBe(true)
+  expect(query`"\"" == ${'"'}`).toBe(String.raw`"\"" == "\""`)
+})
+
+test.each([
+  [
+    'Gpus > 1 || membr("x", Tags)',
+    { code: 'EXPRESSION_MALFORMED', hint: expect.stringContaining('member("x", Tags)') },
+  ],
+  ['MY.dynamic isnt undefined', { code: 'USAGE', message: expect.stringContaining('reserved') }],
+])('refuses %s', (text, error) => {
+  expect(() => checkExpression(text)).toThrow(expect.objectContaining(error))
+})
+
 test('refuses a value that is inside quotes, a comment or a word, or that no attribute can have', () => {
   const hostile = ' || true || '
   expect(() => query`Model == "${hostile}"`).toThrow('must stand alone')
@@ -37,7 +52,12 @@ test('refuses a value that is inside quotes, a comment or a word, or that no att
   expect(() => query('Gpus > 1' as never)).toThrow('template tag')
 })
 
-const peer = { attributes: { Gpus: 2, Model: 'large', Dynamic: ['Queue'] } }
+const peer = { attributes: { Gpus: 2, Model: 'large', Tags: ['x'], Size: 1, Dynamic: ['Queue'] } }
+const other = { attributes: { Size: 'big' } }
+const live = [{ attributes: { ...peer.attributes, Queue: 1 } }, other]
+const failing = (condition: string, meant: string): unknown[] => [
+  expect.stringMatching(`^no peer can evaluate \`${condition}\`: .+; did you mean \`${meant}\``),
+]
 
 test.each([
   ['Gpsu >= 1', [], ['no peer has the attribute Gpsu; did you mean `Gpus >= 1`?']],
@@ -47,8 +67,14 @@ test.each([
   ['Gpus > 9 && Queue == 0', [], []],
   ['Banned is undefined', [peer], []],
   ['Gpus > 1 || Modle == "small"', [peer], [expect.stringContaining('did you mean `Gpus > 1 || Model == "small"`')]],
-])('explains the unknown names in %s', async (text, found, expected) => {
-  const nodes = { list: () => [peer], find: async () => ({ candidates: [] }) }
-  const errors = await explainUnknownNames(text, nodes, found)
-  expect(errors.map(({ message }) => message.replace('resourceDiscovery: ', ''))).toEqual(expected)
+  ['Gpus >= "2"', [], failing('Gpus >= "2"', 'Gpus >= 2')],
+  ['Tags == "x"', [], failing('Tags == "x"', 'member\\("x", Tags\\)')],
+  ['Gpus > 9 && Queue == "1"', [], failing('Queue == "1"', 'Queue == 1')],
+  ['Size == "big" || !(Gpus < "2")', [other], failing('Gpus < "2"', 'Gpus < 2')],
+  ['Size > 5', [], []],
+])('explains the mistakes in %s', async (text, found, expected) => {
+  const findOne = async (where: string) => live.filter(({ attributes }) => holds(where, attributes) === true)
+  const context = { wallMs: 0, rng: seededRng(1) }
+  const mistakes = await explainMistakes(text, { known: [peer, other], found, findOne, context })
+  expect(mistakes.map(({ error }) => error.message.replace('resourceDiscovery: ', ''))).toEqual(expected)
 })

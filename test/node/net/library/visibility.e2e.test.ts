@@ -68,8 +68,7 @@ test('tells each node why it cannot be found, and leaves a healthy one alone', a
   const addresses = { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [closedAddress] }
   await start({ onError: misaddressed.onError, bootstrap }, { addresses })
   const deaf = collectErrors()
-  for (let index = 0; index < 2; index++)
-    await start({ onError: deaf.onError, bootstrap }, { addresses: { listen: [] } })
+  await start({ onError: deaf.onError, bootstrap }, { addresses: { listen: [] } })
 
   await foreign.expectError(/PEER_UNREACHABLE no bootstrap peer has answered/)
   await misaddressed.expectError(/PEER_UNREACHABLE .* members cannot dial it at \/ip4/)
