@@ -16,8 +16,7 @@ import { abortConnection, SETUP_TIMEOUT_MS, type Admission, type Admitted, type 
  *
  * It applies in both directions. An inbound stream on an unadmitted connection is aborted before its handler sees it.
  * libp2p's services (kad-dht, gossipsub) get a registrar that reports only admitted peers, and a connection manager
- * that opens streams only after admission. libp2p's middleware cannot be used for this: in 3.3.11, each connection
- * appends its handler to a list that all connections share.
+ * that opens streams only after admission.
  *
  * Admission is per connection rather than per peer, because a restarted peer has forgotten us. It costs two round
  * trips. The connection is closed when the peer's credentials expire by the local clock.

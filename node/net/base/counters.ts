@@ -61,7 +61,6 @@ export type CounterName =
   | 'dht_multi_hop_lookups'
   | 'dht_lookup_hops'
   | 'dht_lookup_requests'
-  | 'records_stale_puts'
   | 'records_full_puts'
   | 'records_refused_puts'
   | 'http_requests'

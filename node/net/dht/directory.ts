@@ -148,8 +148,8 @@ export class DhtDirectory implements JobDirectory {
   }
 
   /**
-   * Resolves when the first node accepts the record, and continues with the rest in the background. Rejects if none
-   * accepts it.
+   * Resolves when the first node accepts the record, and continues with the rest in the background. If none accepts it
+   * because a newer record exists, this node's is dropped. Rejects if none accepts it for another reason.
    */
   async #putJob(jobId: string): Promise<void> {
     const signed = this.#ownJobs.get(jobId)
@@ -165,8 +165,12 @@ export class DhtDirectory implements JobDirectory {
     try {
       await taken.promise
     } catch (thrown) {
-      this.#dependencies.counters.add('records_refused_puts')
-      throw thrown
+      const newest = await this.#search(jobId)
+      if (newest === undefined || compareJobRecords(newest, signed) <= 0) {
+        this.#dependencies.counters.add('records_refused_puts')
+        throw thrown
+      }
+      if (this.#ownJobs.get(jobId) === signed) this.#ownJobs.delete(jobId)
     }
   }
 

@@ -1,15 +1,13 @@
 import { Record as KadRecord } from '@libp2p/kad-dht'
 import type { KadDHTComponents } from '@libp2p/kad-dht'
-import { KeyedMutex } from '../../../overlay/index.ts'
 import type { Counters } from '../base/index.ts'
 
 type Datastore = KadDHTComponents['datastore']
 type Key = Parameters<Datastore['put']>[0]
 
 /**
- * Wraps the datastore given to kad-dht. In 16.4.5 a put always overwrites, so a stale record can replace a newer one.
- * This wrapper lets `prefer` decide for puts under `/dht/record/` and passes everything else through. It also caps the
- * number of records and deletes expired ones, which kad-dht does only when they are read.
+ * Wraps the datastore given to kad-dht, to cap the number of records and to delete expired ones, which kad-dht does only
+ * when they are read.
  */
 
 /**
@@ -23,21 +21,14 @@ const RECORD_AGE_MS_MAX = 48 * 3_600_000
 const RECORD_PREFIX = '/dht/record/'
 const PROVIDER_PREFIX = '/dht/provider/'
 
-/** Returns true if the new value should replace the stored one. Throws if either is unreadable. */
-export type Prefer = (keptValue: Uint8Array, newValue: Uint8Array) => boolean
-
 export class RecordStore {
   readonly datastore: Datastore
   readonly #inner: Datastore
-  readonly #prefer: Prefer
   readonly #counters: Counters
-  /** Serialises puts to one key, which would otherwise both compare against the same stored record. */
-  readonly #mutex = new KeyedMutex()
   #recordsCount: number | undefined
 
-  constructor(inner: Datastore, prefer: Prefer, counters: Counters) {
+  constructor(inner: Datastore, counters: Counters) {
     this.#inner = inner
-    this.#prefer = prefer
     this.#counters = counters
     this.datastore = new Proxy(inner, {
       get: (target, name) => {
@@ -66,16 +57,8 @@ export class RecordStore {
   }
 
   async #put(key: Key, value: Uint8Array, options?: Parameters<Datastore['put']>[2]): Promise<Key> {
-    if (!key.toString().startsWith(RECORD_PREFIX)) return await this.#inner.put(key, value, options)
-    return await this.#mutex.run(key.toString(), async () => {
-      const kept = await this.#read(key)
-      if (kept === undefined) await this.#reserveSlot()
-      else if (!this.#isPreferred(kept, value)) {
-        this.#counters.add('records_stale_puts')
-        return key
-      }
-      return await this.#inner.put(key, value, options)
-    })
+    if (key.toString().startsWith(RECORD_PREFIX) && !(await this.#inner.has(key))) await this.#reserveSlot()
+    return await this.#inner.put(key, value, options)
   }
 
   async #reserveSlot(): Promise<void> {
@@ -85,24 +68,6 @@ export class RecordStore {
       throw new Error(`the limit of ${RECORDS_COUNT_MAX} DHT records has been reached`)
     }
     this.#recordsCount!++
-  }
-
-  #isPreferred(kept: Uint8Array, value: Uint8Array): boolean {
-    try {
-      return this.#prefer(KadRecord.deserialize(kept).value, KadRecord.deserialize(value).value)
-    } catch {
-      // The stored record is corrupt or in an old format. The new one has already been validated.
-      return true
-    }
-  }
-
-  async #read(key: Key): Promise<Uint8Array | undefined> {
-    try {
-      return await this.#inner.get(key)
-    } catch (thrown) {
-      if (thrown instanceof Error && thrown.name === 'NotFoundError') return undefined
-      throw thrown
-    }
   }
 }
 

@@ -8,7 +8,7 @@ import { TOPICS, TOPICS_COUNT } from './topics.ts'
 
 /**
  * Counts invalid pub/sub traffic against its sender. gossipsub silently drops unknown topics and unreadable messages,
- * however many a peer sends. Version 17.1.1 has no hook for this, so its stream read loop is replaced by an equivalent
+ * however many a peer sends. It has no hook for this, so its stream read loop is replaced by an equivalent
  * that reports them.
  */
 
@@ -35,10 +35,14 @@ const RPC_MS = 1
 
 /** The gossipsub methods that its types omit. */
 interface GossipSubInside {
-  pipePeerReadStream(peer: Libp2pPeerId, source: AsyncIterable<{ subarray(): Uint8Array }>): Promise<void>
+  pipePeerReadStream(peer: Libp2pPeerId, stream: InboundStream): Promise<void>
   decodeRpc(bytes: Uint8Array): Rpc
   handleReceivedRpc(from: Libp2pPeerId, rpc: Rpc): Promise<void>
-  handlePeerReadStreamError(error: unknown, peer: Libp2pPeerId): void
+  handlePeerReadStreamError(error: unknown, peer: Libp2pPeerId, stream: InboundStream): void
+}
+
+interface InboundStream {
+  readonly source: AsyncIterable<{ subarray(): Uint8Array }>
 }
 
 interface Rpc {
@@ -80,12 +84,12 @@ export function guardPubsub(pubsub: GossipSub, { counters, nowMs, penalize }: Pu
     inside.handleReceivedRpc(from, rpc).catch(() => {})
   }
 
-  inside.pipePeerReadStream = async (from, source) => {
+  inside.pipePeerReadStream = async (from, stream) => {
     try {
-      for await (const data of source) take(from, data.subarray())
+      for await (const data of stream.source) take(from, data.subarray())
     } catch (thrown) {
       if (isOversized(thrown)) refuse(from.toString(), 'oversized')
-      inside.handlePeerReadStreamError(thrown, from)
+      inside.handlePeerReadStreamError(thrown, from, stream)
     }
   }
 }

@@ -9,7 +9,7 @@ const PEERS_PREFIX = '/peers/'
 const UNSAVED_COUNT_MAX = 1_024
 
 /**
- * libp2p's datastore. libp2p writes a peer's record for each new stream, and drops the stream if that fails, which would
+ * libp2p's datastore. libp2p writes a peer's record for each new protocol, and drops the stream if that fails, which would
  * cut off a machine whose disk is full. Those records are only hints, so they stay in memory until their next write.
  */
 export class GridDatastore extends LevelDatastore {

@@ -27,7 +27,7 @@ import { EVENT_BYTES_MAX, RPC_LIMITS, TOPICS } from '../pubsub/index.ts'
 import { JoinRelay, type Gate } from '../admission/index.ts'
 import { withBackpressure } from './circuit-relay.ts'
 import { GridDatastore } from './datastore.ts'
-import { abortLateStreams, abortWithoutGoodbye } from './late-streams.ts'
+import { withLateStreams } from './late-streams.ts'
 import {
   cachePeers,
   JOB_NAMESPACE,
@@ -36,13 +36,10 @@ import {
   NO_SELF_QUERY,
   RecordStore,
   type Dht,
-  type Prefer,
 } from '../dht/index.ts'
 import { lazyTls } from './lazy-tls.ts'
-import { patchMuxers } from './muxer-patches.ts'
 import { noiseCrypto } from './noise-crypto.ts'
 import type { ReservationStore } from './reservation-store.ts'
-import { batchWindowUpdates } from './window-updates.ts'
 import { SocketTransport, type MakeTransport } from '../transport/index.ts'
 
 /** Configures the libp2p node. The settings are based on measurements. */
@@ -105,6 +102,9 @@ export interface GridNode {
   /** Closes the database if this node opened it. */
   closeStore(): Promise<void>
 }
+
+/** Returns whether the new value is at least as recent as the stored one. */
+type Prefer = (keptValue: Uint8Array, newValue: Uint8Array) => boolean
 
 export interface GridNodeDependencies {
   readonly gate: Gate
@@ -176,7 +176,7 @@ export async function makeGridNode(
     // similar.
     connectionEncrypters: [noise({ crypto: noiseCrypto }), lazyTls()],
     streamMuxers: [
-      patchMuxers(
+      withLateStreams(
         yamux({
           // `Keepalive` pings the connections that are quiet. Only yamux's first ping matters: without a round-trip
           // time, it never grows a window beyond 256 KiB.
@@ -188,7 +188,6 @@ export async function makeGridNode(
             maxWriteBufferLength: STREAM_WRITE_BYTES_MAX,
           },
         }),
-        [batchWindowUpdates, abortLateStreams, abortWithoutGoodbye],
       ),
     ],
     connectionManager: {
@@ -225,7 +224,7 @@ export async function makeGridNode(
         return withBackpressure(makeServer(gate.guard(components, (inner) => joinRelay.handler(inner))), limits)
       },
       dht: (components) => {
-        records = new RecordStore(components.datastore, prefer, counters)
+        records = new RecordStore(components.datastore, counters)
         const { datastore: guarded } = records
         const { connectionManager: manager } = components
         const forwarded = override(manager, 'openConnection', (peer, options) =>
@@ -300,9 +299,10 @@ export async function startGridNode(libp2p: Libp2p, listen: readonly string[]): 
   }
 }
 
+/** Returns the index of the first of the most recent values. kad-dht lists a new value before the stored one. */
 function best(values: readonly Uint8Array[], prefer: Prefer): number {
   let bestIndex = 0
-  for (let index = 1; index < values.length; index++) if (prefer(values[bestIndex]!, values[index]!)) bestIndex = index
+  for (let index = 1; index < values.length; index++) if (!prefer(values[index]!, values[bestIndex]!)) bestIndex = index
   return bestIndex
 }
 

@@ -1,4 +1,4 @@
-import type { StreamMuxer } from '@libp2p/interface'
+import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 
 /** The parts of an `@libp2p/yamux` stream that this patch uses. */
 interface YamuxStream {
@@ -9,11 +9,29 @@ interface YamuxMuxer {
   onCreateStream?(options: unknown): YamuxStream
 }
 
+type MakeFactory<Components> = (components: Components) => StreamMuxerFactory
+
+/** Wraps yamux so that using a connection that is closing causes no uncaught errors. */
+export function withLateStreams<Components>(make: MakeFactory<Components>): MakeFactory<Components> {
+  return (components) => {
+    const factory = make(components)
+    return {
+      protocol: factory.protocol,
+      createStreamMuxer(connection) {
+        const muxer = factory.createStreamMuxer(connection)
+        abortLateStreams(muxer)
+        abortWithoutGoodbye(muxer)
+        return muxer
+      },
+    }
+  }
+}
+
 /**
  * Aborts a new stream if its connection has just closed, so that the opener sees the error. Yamux announces a stream in
  * a separate microtask, where the error would otherwise be uncaught.
  */
-export function abortLateStreams(muxer: StreamMuxer): void {
+function abortLateStreams(muxer: StreamMuxer): void {
   const yamux = muxer as YamuxMuxer
   const { onCreateStream } = yamux
   if (!onCreateStream) return
@@ -32,10 +50,10 @@ export function abortLateStreams(muxer: StreamMuxer): void {
 }
 
 /**
- * Lets a muxer abort on a connection that is closing. Yamux would fail to send its last frame and throw, in an event
- * listener if a late frame caused the abort, and the connection itself would not be aborted.
+ * Lets a muxer abort on a connection that is closing. Yamux would fail to send its last frame and throw, and the
+ * connection itself would not be aborted.
  */
-export function abortWithoutGoodbye(muxer: StreamMuxer): void {
+function abortWithoutGoodbye(muxer: StreamMuxer): void {
   const abort = muxer.abort.bind(muxer)
   muxer.abort = (reason) => {
     try {

@@ -7,9 +7,6 @@ import type { RelayLimits } from '../base/index.ts'
 /**
  * Adapts a libp2p stream to the socket interface of node:http and undici, with backpressure in both directions.
  * HTTP, tunnels, forwarding and the relay all use it.
- *
- * `Libp2pSocket` from @libp2p/http-utils is unsuitable: it awaits `onDrain`, which never resets in @libp2p/utils 7.4.1,
- * so writes accumulate in memory.
  */
 
 /** How long to wait for the peer to close its side after we close ours. */
@@ -32,7 +29,6 @@ export class StreamSocket extends Duplex {
   readonly #endMs: number
   #hasRemoteEnded: boolean
   #fullSinceMs: number | undefined
-  #isResuming = false
   /** The bytes left until the limit, and what happens then. */
   #budget: { leftBytes: number; readonly onSpent: () => void } | undefined
   #idleMs = 0
@@ -51,7 +47,7 @@ export class StreamSocket extends Duplex {
       this.#spend(event.data.byteLength)
       if (this.destroyed) return
       this.push(event.data.subarray())
-      if (!this.#isResuming) this.#pauseIfFull()
+      if (this.#isReadBufferFull && stream.readStatus === 'readable') stream.pause()
     })
     // A lost connection also emits 'end'. The data is complete only if the peer closed its side.
     stream.addEventListener('remoteCloseWrite', () => (this.#hasRemoteEnded = true))
@@ -161,25 +157,14 @@ export class StreamSocket extends Duplex {
     return this.readableLength >= this.readableHighWaterMark
   }
 
-  /**
-   * A stream that resumes delivers its buffer and then turns window updates on, even if a listener has paused it again.
-   * The peer could then send without limit, so any pause must wait until `resume` has returned.
-   */
   #resumeIfRoom(): void {
     if (this.#isReadBufferFull || this.#stream.readStatus !== 'paused') return
-    this.#isResuming = true
     try {
       this.#stream.resume()
     } catch (thrown) {
       // The window update failed. That does not matter if all data has arrived.
       if (!this.#hasRemoteEnded) this.destroy(asError(thrown))
     }
-    this.#isResuming = false
-    this.#pauseIfFull()
-  }
-
-  #pauseIfFull(): void {
-    if (this.#isReadBufferFull && this.#stream.readStatus === 'readable') this.#stream.pause()
   }
 
   #spend(bytes: number): void {

@@ -52,8 +52,8 @@ describe('the job directory', () => {
         epoch: 2,
         controllers: [second.network.self],
       })
-    const stalePuts = nodes.reduce((sum, { network }) => sum + (network.metrics()['records_stale_puts'] ?? 0), 0)
-    expect(stalePuts).toBeGreaterThan(0)
+    // It has learnt of the newer record, and so stops republishing its own.
+    expect(await first.network.directory.findJob('job-1')).toMatchObject({ epoch: 2 })
   })
 
   test("replaces a leader's record with its later one", async () => {

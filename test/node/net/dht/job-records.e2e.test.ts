@@ -128,9 +128,8 @@ describe('a job record', () => {
     const rogue = await rogueAt([holder, reader])
     await put(rogue, bytes(signed({ sequence: 5, owner: otherKey.id })))
     await until('the newer one', async () => (await owner(reader)) === otherKey.id)
-    await put(rogue, bytes(signed({ sequence: 4 })))
+    expect(await put(rogue, bytes(signed({ sequence: 4 })))).toBe(0)
     for (let look = 0; look < 3; look++) expect(await owner(reader)).toBe(otherKey.id)
-    expect(holder.network.metrics()['records_stale_puts']).toBeGreaterThan(0)
   })
 
   test('above the size limit is not published by its own controller', async () => {

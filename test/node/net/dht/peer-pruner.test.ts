@@ -91,7 +91,7 @@ test('keeps an unused peer that has a provider record', async () => {
       identify: identify(),
       ping: ping(),
       dht: kadDHT(),
-      records: ({ datastore }: any) => new RecordStore(datastore, () => true, new Counters()),
+      records: ({ datastore }: any) => new RecordStore(datastore, new Counters()),
     },
   })
   const peer = peerIdFromString(createRuntime(generateKey()).self)

@@ -1,25 +1,25 @@
-import { StreamMessageEvent } from '@libp2p/interface'
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { expect, test } from 'vitest'
-import { abortLateStreams, abortWithoutGoodbye } from '../../../../node/net/stack/late-streams.ts'
+import { withLateStreams } from '../../../../node/net/stack/late-streams.ts'
+
+const factory = withLateStreams<void>(yamux({ enableKeepAlive: false }))()
 
 test('a stream opened on a closing connection is aborted without an uncaught error', async () => {
   const [connection] = multiaddrConnectionPair()
-  const muxer = yamux({ enableKeepAlive: false })().createStreamMuxer(connection)
-  abortLateStreams(muxer)
+  const muxer = factory.createStreamMuxer(connection)
   const opening = muxer.createStream()
   const closing = connection.close()
   expect((await opening).status).toBe('aborted')
   await closing
 })
 
-test('a ping that arrives on a closing connection aborts it without an uncaught error', async () => {
+test('a muxer can be aborted on a closing connection', async () => {
   const [connection] = multiaddrConnectionPair()
-  abortWithoutGoodbye(yamux({ enableKeepAlive: false })().createStreamMuxer(connection))
+  const muxer = factory.createStreamMuxer(connection)
+  const stream = await muxer.createStream()
   const closing = connection.close()
-  const ping = Uint8Array.of(0, 2, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1)
-  connection.dispatchEvent(new StreamMessageEvent(ping))
-  expect(connection.status).toBe('aborted')
+  muxer.abort(new Error('the peer is silent'))
+  expect(stream.status).toBe('aborted')
   await closing
 })

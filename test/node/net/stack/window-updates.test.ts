@@ -6,11 +6,7 @@ import { startStack } from './stack.ts'
 const ECHO = '/echo'
 
 test('a message takes one write and triggers no window update', async () => {
-  const { stream, counts, node, to } = await openEcho()
-  // Yamux enlarges a window, which does take an update, whenever data arrives within four round trips.
-  for (const end of [node, to])
-    for (const each of end.getConnections()[0]!.streams) Object.assign(each, { getRTT: () => -1 })
-  await echoed(stream, 1)
+  const { stream, counts } = await openEcho()
   counts.writes = counts.windowUpdates = 0
   for (let round = 0; round < 50; round++) await echoed(stream, 100)
   // One write in each direction.
