@@ -86,9 +86,10 @@ describe('an HTTP peer', () => {
       if (request.url === '/endless') endless(response)
       else setTimeout(() => response.end('at last'), 1_000)
     }, QUICK)
-    const [unread, patient] = [await open(), await open()]
+    const unread = await open()
     unread.pause()
     unread.send(text('GET /endless HTTP/1.1\r\nhost: x\r\n\r\n'))
+    const patient = await open()
     patient.send(text('GET /slow HTTP/1.1\r\nhost: x\r\n\r\n'))
     const outcome = streamOutcome(patient, 2_000)
     await until('it is cut off', () => counters.get('http_stalled_sockets') === 1)
