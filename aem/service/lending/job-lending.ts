@@ -280,8 +280,8 @@ export class JobLending implements LendingJobs, LendingPort, Capacity {
 
   /** Treats a forced stop, and a kill at the cgroup's limit, which comes before any measurement, as evictions. */
   noteExit(unitId: UnitId, exit: UnitExit): string | undefined {
-    const directory = this.#directoryOf(unitId)
-    if (directory && this.#forcedOut.has(directory) && exit.kind === 'signalled') return FORCED_OUT
+    const directory = exit.kind === 'signalled' && this.#directoryOf(unitId)
+    if (directory && this.#forcedOut.has(directory)) return FORCED_OUT
     if (exit.kind !== 'oom' || exit.reason !== LENT_MEMORY_EXHAUSTED) return undefined
     const { jobId } = parseUnitId(unitId)!
     const { memoryBytes } = this.#dependencies.lending.limits

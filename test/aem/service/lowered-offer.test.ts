@@ -174,3 +174,11 @@ test.each([
   await offer(2)
   expect(forgotten).toEqual(isDeleted ? [unitId] : [])
 })
+
+test('an ordinary exit does not ask for the directory, which an element of an array would first have to be given', () => {
+  const { jobs, units, run } = workerFor('disk')
+  const unitId = run(JOB, 0)
+  const lookup = vi.spyOn(units, 'get')
+  expect(jobs.noteExit(unitId, { kind: 'exited', code: 0 })).toBeUndefined()
+  expect(lookup).not.toHaveBeenCalled()
+})
