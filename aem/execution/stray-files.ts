@@ -37,25 +37,23 @@ export function withStrayFilesWarning(
   return other === undefined ? warning : `${warning}; ${other}`
 }
 
-/** Names, once, the files that a finished unit has written to paths such as `../output`. Returns whether it did. */
-export function warnOfFilesBeside(unit: Unit): boolean {
+/** Names, once, the files that a finished unit has written to paths such as `../output`. */
+function warnOfFilesBeside(unit: Unit): void {
   const { directory } = unit
-  if (!directory) return false
+  if (!directory) return
   try {
     const { work, sandboxParents } = directory
     const files = sandboxParents.flatMap((parent, at) => {
       const child = basename(sandboxParents[at - 1] ?? work)
       return findFiles(parent, (path) => path === child).map((path) => '../'.repeat(at + 1) + path)
     })
-    if (files.length === 0) return false
+    if (files.length === 0) return
     writeFileSync(join(directory.path, STRAY_MARKERS.beside), '', { flag: 'wx' })
     noteInOutput(unit, `warning: files written outside the job's folder are not fetched: ${listOf(files)}`)
     noteInOutput(unit, `\`..\` is ${dirname(work)} on ${hostname()}; copy them before the job's files expire`)
     noteInOutput(unit, "write results to the job's folder, or submit from a folder that also contains these paths")
-    return true
   } catch {
     // The warning was given before a restart, or the unit has removed these directories.
-    return false
   }
 }
 

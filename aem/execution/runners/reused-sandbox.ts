@@ -1,11 +1,12 @@
-import { closeSync, fstatSync, ftruncateSync, openSync } from 'node:fs'
+import { closeSync, fstatSync, ftruncateSync, lstatSync, openSync } from 'node:fs'
+import { listNames } from '../../data/folders/index.ts'
 import type { InputRestorer, UnitFolders } from '../folders/index.ts'
 import { amendBaseline, loadInherited, recordBaseline, scratchAmong, scratchPathOf } from '../results/index.ts'
 import { listOutputs } from '../staging/index.ts'
-import { isNotable, warnOfFilesBeside } from '../stray-files.ts'
+import { isNotable } from '../stray-files.ts'
 import type { Unit } from '../unit.ts'
 import { readAt, type ExitRecord } from './journal-file.ts'
-import { ReusedTree } from './reused-tree.ts'
+import { ReusedTree, settledCtimeOf } from './reused-tree.ts'
 
 /** The most output and results of one element that are copied into a journal. A larger one keeps its sandbox. */
 const ELEMENT_BYTES_MAX = 1024 ** 2
@@ -24,6 +25,8 @@ export class ReusedSandbox {
   readonly #unit: Unit
   readonly #folders: UnitFolders
   readonly #logs: readonly [stdout: number, stderr: number]
+  /** The directories above the sandbox, with the change times at which they held nothing else. */
+  readonly #parents: Map<string, number | undefined>
   #restorer: InputRestorer | undefined
 
   private constructor(unit: Unit, folders: UnitFolders, work: ReusedTree, tmp: ReusedTree) {
@@ -31,6 +34,7 @@ export class ReusedSandbox {
     this.#folders = folders
     this.work = work
     this.#tmp = tmp
+    this.#parents = new Map(unit.directory!.sandboxParents.map((path) => [path, undefined]))
     this.#logs = [openSync(unit.directory!.stream('stdout'), 'r+'), openSync(unit.directory!.stream('stderr'), 'r+')]
   }
 
@@ -51,7 +55,7 @@ export class ReusedSandbox {
     if (tmp.inputs.length > 0) throw new Error('the temporary directory has lost an entry')
     const scratch = scratchAmong(this.#unit.order, this.#unit.directory!.tmp, tmp.found)
     if (scratch.some(isNotable) && claimWarning()) throw new Error('the job must be warned of its scratch files')
-    if (warnOfFilesBeside(this.#unit)) throw new Error('there are files beside the sandbox')
+    this.#requireBareParents()
     const logBytes = [fstatSync(this.#logs[0]).size, fstatSync(this.#logs[1]).size] as const
     const rewritten = await this.#folders.findRewritten(this.#unit, work.found)
     const scratchFiles = scratch.filter((entry) => entry.type === 'file')
@@ -84,6 +88,16 @@ export class ReusedSandbox {
   close(): void {
     for (const fd of this.#logs) closeSync(fd)
     this.#restorer?.[Symbol.dispose]()
+  }
+
+  /** Throws if an element has left anything beside the sandbox. It is warned of that when it has taken over the runner. */
+  #requireBareParents(): void {
+    for (const [path, ctimeMs] of this.#parents) {
+      const stats = lstatSync(path)
+      if (stats.ctimeMs === ctimeMs) continue
+      if (!stats.isDirectory() || listNames(path).length > 1) throw new Error('there are files beside the sandbox')
+      this.#parents.set(path, settledCtimeOf(stats))
+    }
   }
 
   async #listDeclared(changes: ExitRecord['changes']): Promise<string[]> {

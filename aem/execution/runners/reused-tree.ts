@@ -201,7 +201,7 @@ function requireSameDirectory({ stamp: [, , mode, inode] }: Input, stats: Stats 
 }
 
 /** Returns a change time that any further change will alter. Some file systems count in steps of up to 2 s. */
-function settledCtimeOf({ ctimeMs }: Stats): number | undefined {
+export function settledCtimeOf({ ctimeMs }: Stats): number | undefined {
   return Date.now() - ctimeMs > 2 * CLOCK_TICK_MS + (ctimeMs % 1_000 === 0 ? 2_000 : 0) ? ctimeMs : undefined
 }
 
