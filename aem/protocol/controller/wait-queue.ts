@@ -54,6 +54,7 @@ export class WaitQueue {
     this.#leadership = leadership
     this.#table = table
     this.#placer = placer
+    placer.watchQueues((job) => this.#waiting.noteLoss(job))
     this.#pollBackoff = new Backoff(context.runtime.rng, LOOK_BACKOFF)
   }
 
@@ -217,12 +218,7 @@ export class WaitQueue {
     this.#pollBackoff.reset()
     this.#placer.quota?.wake()
     this.#childCores.wake()
-    let left = PLACING_COUNT_MAX
-    for (const job of this.#waiting.jobs()) {
-      if (this.#placer.isQueued(job)) continue
-      if (left-- === 0) return
-      job.placing.wake()
-    }
+    for (const job of this.#waiting.unqueued(PLACING_COUNT_MAX, (one) => this.#placer.isQueued(one))) job.placing.wake()
   }
 
   async #attempt(job: ControlledJob): Promise<string | undefined> {

@@ -9,6 +9,8 @@ import { whereOf } from '../placement/index.ts'
 export class WaitingJobs {
   readonly #waiting = new Map<ControlledJob, { readonly dueMs: number; readonly kind: Kind }>()
   readonly #kinds = new Map<string, Kind>()
+  /** The waiting jobs that may be in too few node queues. */
+  readonly #unqueued = new Set<ControlledJob>()
 
   get count(): number {
     return this.#waiting.size
@@ -26,12 +28,30 @@ export class WaitingJobs {
     this.#kinds.set(name, kind)
     kind.jobs.add(job)
     this.#waiting.set(job, { dueMs, kind })
+    this.#unqueued.add(job)
   }
 
   delete(job: ControlledJob): void {
     const { kind } = this.#waiting.get(job) ?? {}
     this.#waiting.delete(job)
+    this.#unqueued.delete(job)
     if (kind?.jobs.delete(job) && kind.jobs.size === 0) this.#kinds.delete(kind.name)
+  }
+
+  /** Notes that a job has lost its entry in a node's queue. */
+  noteLoss(job: ControlledJob): void {
+    if (this.#waiting.has(job)) this.#unqueued.add(job)
+  }
+
+  /** Returns up to `countMax` jobs that no offer will wake. A job that `isQueued` is not asked about again until a loss. */
+  unqueued(countMax: number, isQueued: (job: ControlledJob) => boolean): ControlledJob[] {
+    const found: ControlledJob[] = []
+    for (const job of this.#unqueued) {
+      if (found.length === countMax) break
+      if (isQueued(job)) this.#unqueued.delete(job)
+      else found.push(job)
+    }
+    return found
   }
 
   due(nowMs: number): ControlledJob[] {

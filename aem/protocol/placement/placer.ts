@@ -145,6 +145,8 @@ export class Placer {
         hasNoOtherNode: this.#finder.hasNoOtherNode(job, [node]),
       })
       if (refusal === undefined) {
+        // The hold has replaced the job's entry in that node's queue.
+        this.#queues.lose(job, [node])
         const confirmed = {
           units: [index],
           terms: [promised],
@@ -403,6 +405,11 @@ export class Placer {
 
   isQueued(job: ControlledJob): boolean {
     return this.#queues.isQueued(job)
+  }
+
+  /** Sets the function that is called when a job may no longer be queued. */
+  watchQueues(onLoss: (job: ControlledJob) => void): void {
+    this.#queues.onLoss = onLoss
   }
 
   /** Removes a job from all node queues. */

@@ -38,6 +38,8 @@ export class RemoteQueues {
   readonly #joins = new WeakMap<ControlledJob, { readonly joinedMs: number; readonly restMs: number }>()
   readonly #window = new StandbyWindow()
   readonly #departures: Departures
+  /** Is called whenever a job loses entries. */
+  onLoss: ((job: ControlledJob) => void) | undefined
 
   constructor(context: JobContext) {
     this.#context = context
@@ -206,6 +208,7 @@ export class RemoteQueues {
   /** Forgets the job's entries at nodes that are down or did not honour their offer. */
   lose(job: ControlledJob, nodes: readonly PeerId[]): void {
     for (const node of nodes) this.#places.get(job)?.delete(node)
+    this.onLoss?.(job)
   }
 
   /** Leaves all queues. A node that misses the message finds out when it makes an offer. */

@@ -91,7 +91,7 @@ interface Place {
  * The most single units that one owner may have queued for them to be protected from gangs. A heavy user's long backlog
  * would otherwise delay every gang behind that user's own.
  */
-const PROTECTED_PER_OWNER_MAX = 16
+export const PROTECTED_PER_OWNER_MAX = 16
 /** Bounds the work for each gang in a plan. */
 const PROTECTED_COUNT_MAX = 128
 
@@ -108,6 +108,13 @@ function comparePlaces(one: Place, other: Place): number {
     other.merit - one.merit ||
     compareTexts(one.request.unitId, other.request.unitId)
   )
+}
+
+/** Returns whether one unit ranks behind another of the same user. */
+export function isBehind(one: UnitRequest, other: UnitRequest): boolean {
+  if (one.priority !== other.priority) return one.priority < other.priority
+  if (one.queuedAtMs !== other.queuedAtMs) return one.queuedAtMs > other.queuedAtMs
+  return one.unitId > other.unitId
 }
 
 /** Compares gangs in a way that all nodes agree on: by priority, then age, then job id. */

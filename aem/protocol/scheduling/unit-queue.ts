@@ -1,6 +1,7 @@
 import { planStarts, type NodeState, type Plan } from './backfill.ts'
 import { forecastStarts, type Forecast } from './estimate.ts'
-import { inOrder, QueueOrder } from './queue-order.ts'
+import { inOrder, isBehind, QueueOrder } from './queue-order.ts'
+import { RequestKinds } from './request-kinds.ts'
 import { fits, gpuShortage, type Resources, type UnitRequest } from './request.ts'
 import { planPreemptions, type Preemptible, type Preemption } from './victims.ts'
 
@@ -16,6 +17,7 @@ export class UnitQueue {
   readonly #node: QueueNode
   readonly #countMax: number
   readonly #waiting = new Map<string, UnitRequest>()
+  readonly #kinds = new RequestKinds()
   readonly #countByOwner = new Map<string, number>()
 
   constructor(node: QueueNode, options: { readonly countMax?: number } = {}) {
@@ -44,6 +46,7 @@ export class UnitQueue {
     const full = this.#waiting.size >= this.#countMax ? this.#displace(sponsorOf(request)) : undefined
     if (typeof full === 'string') return { isAccepted: false, reason: full }
     this.#waiting.set(request.unitId, request)
+    this.#kinds.add(request)
     this.#count(sponsorOf(request), 1)
     return full ? { isAccepted: true, displaced: full } : { isAccepted: true }
   }
@@ -53,6 +56,7 @@ export class UnitQueue {
     const waiting = this.#waiting.get(unitId)
     if (!waiting) return undefined
     this.#waiting.delete(unitId)
+    this.#kinds.delete(waiting)
     this.#count(sponsorOf(waiting), -1)
     return waiting
   }
@@ -60,15 +64,15 @@ export class UnitQueue {
   /** Sets when a gang's other nodes will be ready. Undefined means now or unknown. */
   expect(unitId: string, notBeforeMs: number | undefined): void {
     const waiting = this.#waiting.get(unitId)
-    if (!waiting) return
+    if (!waiting || waiting.notBeforeMs === notBeforeMs) return
     const { notBeforeMs: _, ...request } = waiting
-    this.#waiting.set(unitId, notBeforeMs === undefined ? request : { ...request, notBeforeMs })
+    this.#replace(waiting, notBeforeMs === undefined ? request : { ...request, notBeforeMs })
   }
 
   /** Changes a waiting unit to or from a standby entry, without changing its position. */
   setStandby(unitId: string, isStandby: boolean): void {
     const waiting = this.#waiting.get(unitId)
-    if (waiting && (waiting.isStandby ?? false) !== isStandby) this.#waiting.set(unitId, { ...waiting, isStandby })
+    if (waiting && (waiting.isStandby ?? false) !== isStandby) this.#replace(waiting, { ...waiting, isStandby })
   }
 
   /** Returns the waiting units in scheduling order. */
@@ -83,7 +87,7 @@ export class UnitQueue {
    * queue.
    */
   plan(node: NodeState, newcomer?: UnitRequest): Plan {
-    return this.#planOf(newcomer ? [...this.#waiting.values(), newcomer] : [...this.#waiting.values()], node)
+    return this.#planOf(this.#kinds.shortlist(node.free.cores).concat(newcomer ?? []), node)
   }
 
   /** Returns the first unit in scheduling order that passes a test. */
@@ -94,7 +98,7 @@ export class UnitQueue {
   /** Plans as if every gang's other nodes were ready. Returns undefined if no gang is waiting for them. */
   planIfReady(node: NodeState): Plan | undefined {
     let isWaitedFor = false
-    const requests = Array.from(this.#waiting.values(), (request) => {
+    const requests = this.#kinds.shortlist(node.free.cores).map((request) => {
       if ((request.notBeforeMs ?? node.nowMs) <= node.nowMs) return request
       isWaitedFor = true
       return { ...request, notBeforeMs: node.nowMs }
@@ -114,6 +118,12 @@ export class UnitQueue {
       node,
       chanceOf,
     )
+  }
+
+  #replace(before: UnitRequest, after: UnitRequest): void {
+    this.#waiting.set(after.unitId, after)
+    this.#kinds.delete(before)
+    this.#kinds.add(after)
   }
 
   #planOf(requests: readonly UnitRequest[], node: NodeState): Plan {
@@ -174,7 +184,7 @@ export type Added =
     }
   | { readonly isAccepted: false; readonly reason: string }
 
-/** The maximum number of units in one node's queue. Each plan visits all of them. */
+/** The maximum number of units in one node's queue. Each estimate visits all of them. */
 const QUEUE_COUNT_MAX = 10_000
 
 /** Exceeds the range of job priorities. */
@@ -182,11 +192,4 @@ const DEMOTION_STEP = 2 ** 22
 
 function sponsorOf({ sponsor, owner }: UnitRequest): string {
   return sponsor ?? owner
-}
-
-/** Returns whether one unit ranks behind another of the same user. */
-function isBehind(one: UnitRequest, other: UnitRequest): boolean {
-  if (one.priority !== other.priority) return one.priority < other.priority
-  if (one.queuedAtMs !== other.queuedAtMs) return one.queuedAtMs > other.queuedAtMs
-  return one.unitId > other.unitId
 }

@@ -178,7 +178,8 @@ export class NodeQueue {
     const entries = jobIds.flatMap((jobId) => this.#entries.get(idOf(from, jobId)) ?? [])
     const areStandbys = entries.every(({ id }) => this.#queue.get(id)?.isStandby)
     for (const { id } of entries) this.#forget(id)
-    if (entries.some((entry) => entry.request.gang && this.#offered.has(entry))) this.settle()
+    // The resources that were offered are idle until the next plan.
+    if (entries.some((entry) => this.#offered.has(entry))) this.settle()
     else if (!areStandbys) this.#settleSoon()
   }
 
@@ -305,7 +306,7 @@ export class NodeQueue {
     )
   }
 
-  /** Replans at once if the queue is short. Otherwise batches changes, because a plan scans the whole queue. */
+  /** Replans at once if the queue is short. Otherwise batches changes, because a plan may scan the whole queue. */
   #settleSoon(): void {
     if (this.#isToSettle || this.#node.state().free.cores === 0) return
     if (this.#queue.count < SETTLED_AT_ONCE_MAX) return this.settle()

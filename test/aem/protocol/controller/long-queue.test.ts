@@ -103,6 +103,14 @@ test('a job behind cancelled ones starts as soon as there is room', async () => 
   expect(queue.grid.view(last)!.state).toBe('running')
 })
 
+test('a job that starts leaves only the queue of the other node', async () => {
+  const queue = await longQueue(1)
+  await cancel(queue, [queue.running[0]!])
+  expect(queue.grid.view(queue.queued[0]!)!.state).toBe('running')
+  expect(queue.requests.filter(({ type }) => type === 'leave')).toHaveLength(1)
+  expect(queueLengths(queue)).toEqual([0, 0])
+})
+
 test('a node that drains empties a long queue at its next look', SLOW, async () => {
   const queue = await longQueue(600)
   queue.grid.drain(queue.grid.ids[1]!)

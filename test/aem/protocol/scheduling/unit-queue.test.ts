@@ -93,6 +93,37 @@ describe('a plan', () => {
     expect(backfilledCount).toBeGreaterThan(0)
   })
 
+  test('of a backlog of similar units equals the plan from a full scan', () => {
+    const backlog = fc.array(fc.record({ kind: fc.nat(4), queuedAtMs: fc.nat(50), isGone: fc.boolean() }), {
+      minLength: 200,
+      maxLength: 300,
+    })
+    fc.assert(
+      fc.property(requests, backlog, running, closures(), (kinds, list, busy, closed) => {
+        const capacity = { ...CAPACITY, cores: 3 * CAPACITY.cores }
+        const queue = new UnitQueue({ capacity, factorOf: (owner) => (owner === 'a' ? 0.5 : 0.9) })
+        for (const [index, { kind, queuedAtMs }] of list.entries()) {
+          const { sinceMs, limitMs, notBeforeMs, ...terms } = kinds[kind] ?? {}
+          const gang = sinceMs !== undefined && index % 10 === 0 && { gang: { jobId: `j${index}`, sinceMs } }
+          queue.add(unit(`u${index}`, 'a', { ...terms, queuedAtMs, ...(limitMs && { limitMs }), ...gang }))
+          queue.expect(`u${index}`, notBeforeMs)
+          queue.setStandby(`u${index}`, kind === 4)
+        }
+        for (const [index, { isGone }] of list.entries()) if (isGone && index % 2 === 0) queue.remove(`u${index}`)
+        const units = busy.map(({ leftMs, ...size }, index) => ({
+          ...size,
+          unitId: `r${index}`,
+          startedAtMs: 0,
+          endsByMs: 100 + leftMs,
+        }))
+        const { free } = stateOf(100, units)
+        const cores = free.cores + capacity.cores - CAPACITY.cores
+        const state = { nowMs: 100, running: units, free: { ...free, cores }, closures: closed }
+        expect(queue.plan(state)).toEqual(planStarts(listed(queue.order(100)), state))
+      }),
+    )
+  })
+
   const headOf = (order: readonly UnitRequest[], unitId: string): number =>
     order.findIndex((each) => each.unitId === unitId)
 })
