@@ -8,6 +8,7 @@ import type { DaemonOptions } from './options.ts'
 interface Dependencies {
   readonly options: DaemonOptions
   readonly node: string
+  readonly isClient: boolean
   readonly fingerprint: string
   readonly builtInPlugins: BuiltInPlugins
   readonly log: Log
@@ -21,7 +22,7 @@ export function plainSurface(surface: Surface, dependencies: Dependencies): Surf
 
 async function load(
   surface: Surface,
-  { options, node, fingerprint, builtInPlugins, log }: Dependencies,
+  { options, node, isClient, fingerprint, builtInPlugins, log }: Dependencies,
 ): Promise<Surface> {
   const [{ FileProcess, PlainApi }, { socketFetch }] = await Promise.all([
     import('../api/v1/index.ts'),
@@ -38,6 +39,7 @@ async function load(
       connection: {
         fetch,
         node,
+        submitNode: isClient ? undefined : node,
         fingerprint,
         userDir: options.userDir,
         resume: options.resume,

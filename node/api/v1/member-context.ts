@@ -8,6 +8,8 @@ import { openUser, signStatement, userIn, type User } from '../../keys/index.ts'
 export interface MemberConnection {
   readonly fetch: Fetch
   readonly node: string
+  /** The node for which submissions are signed. If absent, the daemon is asked, because a client's gateway can change. */
+  readonly submitNode?: string | undefined
   readonly fingerprint: string
   readonly userDir: string
   readonly stateDir?: string | undefined
@@ -41,7 +43,8 @@ export function memberContext(
     signal,
     warnings,
     node: async () => node,
-    submitNode: () =>
+    submitNode: async () =>
+      connection.submitNode ??
       (gateway ??= fetch('/gateway').then(async (reply) => ((await reply.json()) as { id: string }).id)),
     resumesJobs: async () => connection.resume === true,
     async sign(action, body) {

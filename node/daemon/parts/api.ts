@@ -38,7 +38,13 @@ export async function openApi(parts: Administered, cleanups: AsyncDisposableStac
   const exposed = client
     ? clientSurface(surface, { discovery: client, plugins, builtInPlugins: dependencies.builtInPlugins, log })
     : surface
-  const plain = plainSurface(exposed, { ...dependencies, options, node: network.self, fingerprint: vo.fingerprint })
+  const plain = plainSurface(exposed, {
+    ...dependencies,
+    options,
+    node: network.self,
+    isClient: client !== undefined,
+    fingerprint: vo.fingerprint,
+  })
   const listeners = await openApiListeners(exposed, {
     plain,
     data,
