@@ -1,10 +1,14 @@
 import errno
 import os
 import uuid
+from random import Random
 
 import fsspec
 import pandas
 import pytest
+from fsspec.callbacks import Callback
+
+from roost._http import Api
 
 
 @pytest.fixture
@@ -143,3 +147,68 @@ def test_raises_the_usual_errors(fs, root):
     ]:
         with pytest.raises(error):
             action()
+
+
+@pytest.fixture
+def requests(monkeypatch):
+    """The routes of all requests so far."""
+    routes, request = [], Api.request
+
+    def record(api, method, route, **options):
+        routes.append(route)
+        return request(api, method, route, **options)
+
+    monkeypatch.setattr(Api, "request", record)
+    return routes
+
+
+def test_many_files_take_few_requests(fs, root, tmp_path, requests):
+    random = Random(1)
+    files = {f"{at % 2}/{at} é": random.randbytes(1 + at) for at in range(300)}
+    files |= {"0/empty": b"", "0/medium": random.randbytes(20_000), "1/large": random.randbytes(200_000)}
+    for name, data in files.items():
+        (tmp_path / "sent" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "sent" / name).write_bytes(data)
+    sent, got = Callback(), Callback()
+    fs.put(str(tmp_path / "sent"), f"{root}/put", recursive=True, callback=sent)
+    fs.get(f"{root}/put", str(tmp_path / "got"), recursive=True, callback=got)
+    assert {name: (tmp_path / "got" / name).read_bytes() for name in files} == files
+    assert [sent.size, sent.value, got.size, got.value] == [len(files) + 3] * 4
+    piped = {f"{root}/piped/{name}": data for name, data in files.items()}
+    fs.pipe(piped)
+    assert fs.cat(f"{root}/piped/*/*") == piped
+    assert fs.du(f"{root}/piped") == sum(map(len, files.values()))
+    fs.rm(f"{root}/piped/*/*")
+    assert fs.find(f"{root}/piped") == []
+    fs.rm(root, recursive=True)
+    assert not fs.exists(root)
+    assert len(requests) < len(files) / 2
+
+
+def test_one_of_many_files_fails_as_it_would_alone(fs, root, tmp_path):
+    fs.mkdir(f"{root}/directory")
+    with pytest.raises(IsADirectoryError) as raised:
+        fs.pipe({f"{root}/a": b"a", f"{root}/directory": b"d"})
+    assert raised.value.filename == f"{root}/directory"
+    with pytest.raises(FileExistsError):
+        fs.pipe({f"{root}/a": b"replaced", f"{root}/b": b"b"}, mode="create")
+    with pytest.raises(KeyError), fs.transaction:
+        fs.pipe({f"{root}/a": b"replaced", f"{root}/b": b"b"})
+        raise KeyError
+    found = fs.cat(f"{root}/*", on_error="return")
+    assert [found[f"{root}/a"], type(found[f"{root}/directory"]), len(found)] == [b"a", IsADirectoryError, 2]
+    with pytest.raises(FileNotFoundError):
+        fs.get([f"{root}/a", f"{root}/missing"], [str(tmp_path / "a"), str(tmp_path / "missing")])
+    with pytest.raises(FileNotFoundError):
+        fs.put([str(tmp_path / "a"), str(tmp_path / "missing")], [f"{root}/z", f"{root}/missing"])
+    with pytest.raises(FileNotFoundError) as raised:
+        fs.rm([f"{root}/a", f"{root}/missing", f"{root}/z"])
+    assert (raised.value.filename, fs.find(root)) == (f"{root}/missing", [f"{root}/a"])
+
+
+def test_the_last_of_several_sources_for_one_name_wins(fs, root, tmp_path):
+    sources = [tmp_path / "large", tmp_path / "small"]
+    sources[0].write_bytes(b"x" * 200_000)
+    sources[1].write_bytes(b"last")
+    fs.put(list(map(str, sources)), [f"{root}/a", f"roost://{root}/a"])
+    assert fs.cat(f"{root}/a") == b"last"

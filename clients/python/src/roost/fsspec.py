@@ -6,14 +6,18 @@ import dis
 import errno
 import os
 import posixpath
+import stat
 import sys
 import tempfile
+import threading
 import traceback
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from datetime import datetime, timezone
+from functools import partial
 from glob import has_magic
+from itertools import groupby
 from typing import IO, Any
 from urllib.parse import quote
 
@@ -21,11 +25,10 @@ from fsspec.callbacks import Callback, NoOpCallback
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 from fsspec.utils import isfilelike
 
-from ._errors import RoostError
+from ._batches import run_all
 from ._grid import Grid, connect
-from ._http import CHUNK_BYTES, Response, segment
-
-_ERRNO_NAMES = {"VOLUME_NOT_FOUND": "ENOENT", "DENIED": "EACCES"}
+from ._http import CHUNK_BYTES, Response
+from ._volumes import WRITTEN_BYTES_MAX, Write, change_all, os_errors, post, read_all, split, write_all
 
 
 class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
@@ -89,11 +92,129 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
 
     def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
         """Removes files or, with `recursive`, directories. Never follows a link or empties a whole volume."""
-        for name in reversed(self.expand_path(path)):
+        plan = _Planner(self._grid)
+        names = plan.expand_path(path)[::-1]
+        for name in names:
             if "/" not in name:
                 raise PermissionError(errno.EPERM, "cannot remove a volume; name the files in it", f"roost://{name}")
-            is_directory = recursive and self._query("entry", name, isLink=True)["type"] == "directory"
-            self._remove(name, is_directory, float("inf") if maxdepth is None else maxdepth)
+
+        def is_tree(name: str) -> bool:
+            entry = plan.listed.get(name) or self._query("entry", name, isLink=True)
+            return bool(entry["type"] == "directory")
+
+        for are_trees, run in groupby(names, lambda name: recursive and is_tree(name)):
+            if are_trees:
+                for name in run:
+                    self._remove(name, True, maxdepth)
+            else:
+                change_all(self._grid.api, [(name, {"type": "remove", "isDirectory": False}) for name in run])
+
+    def du(self, path: str, *args: Any, **options: Any) -> Any:
+        return AbstractFileSystem.du(_Planner(self._grid), path, *args, **options)
+
+    def put(
+        self,
+        lpath: Any,
+        rpath: Any,
+        recursive: bool = False,
+        callback: Callback | None = None,
+        maxdepth: int | None = None,
+        **options: Any,
+    ) -> None:
+        """Uploads files, several at a time. After a failure, any of the others may have been written."""
+        plan = _Planner(self._grid)
+        AbstractFileSystem.put(plan, lpath, rpath, recursive=recursive, maxdepth=maxdepth, **options)
+        progress = _Progress(callback, len(plan.pairs))
+
+        def put_alone(local: str, remote: str) -> None:
+            with progress.of(local, remote) as part:
+                self.put_file(local, remote, callback=part, **options)
+
+        if not self._can_batch([remote for _, remote in plan.pairs], options):
+            for pair in plan.pairs:
+                put_alone(*pair)
+            return
+        directories, writes = {}, []
+        for local, remote in plan.pairs:
+            write = Write(remote, partial(put_alone, local, remote))
+            # Writing the file by itself reports any error.
+            with suppress(OSError):
+                status = os.stat(local)
+                if stat.S_ISDIR(status.st_mode):
+                    directories[remote] = status.st_mode & 0o777 | 0o700
+                    continue
+                if stat.S_ISREG(status.st_mode):
+                    size, read = status.st_size, partial(_read_small, local)
+                    on_stored = partial(progress.add_done, local, remote, size)
+                    write = Write(remote, write.write_alone, size, status.st_mode & 0o777, read, on_stored)
+            writes.append(write)
+        changes = [(path, {"type": "make-directory", "mode": mode}) for path, mode in sorted(directories.items())]
+        # A directory may exist already, or lack its parent.
+        change_all(self._grid.api, changes, instead=lambda path: self._copy_directory(path, directories[path]))
+        progress.add(len(directories))
+        self._write_all(writes, directories)
+
+    def pipe(self, path: Any, value: bytes | None = None, **options: Any) -> None:
+        """Writes one file, or a dictionary of them. After a failure, any of the others may have been written."""
+        if not isinstance(path, dict) or not self._can_batch(self._strip_protocol(list(path)), options):
+            super().pipe(path, value, **options)
+            return
+        writes = []
+        for name, data in path.items():
+            alone, size = partial(self.pipe_file, name, data, **options), len(data) if type(data) is bytes else None
+            writes.append(Write(self._strip_protocol(name), alone, size, read=partial(bytes, data)))
+        self._write_all(writes, ())
+
+    def get(
+        self,
+        rpath: Any,
+        lpath: Any,
+        recursive: bool = False,
+        callback: Callback | None = None,
+        maxdepth: int | None = None,
+        **options: Any,
+    ) -> None:
+        """Downloads files, several at a time."""
+        plan = _Planner(self._grid)
+        AbstractFileSystem.get(plan, rpath, lpath, recursive=recursive, maxdepth=maxdepth, **options)
+        progress = _Progress(callback, len(plan.pairs))
+        targets = [local for _, local in plan.pairs]
+        if "outfile" in options or any(map(isfilelike, targets)) or len(set(targets)) < len(targets):
+            for remote, local in plan.pairs:
+                with progress.of(remote, local) as part:
+                    self.get_file(remote, local, callback=part, **options)
+            return
+        run_all(plan.isdir, [remote for remote, _ in plan.pairs if remote not in plan.listed])
+
+        def save(pair: tuple[str, Any], contents: bytes | None) -> None:
+            with progress.of(*pair) as part:
+                self._download(plan.info(pair[0]), pair[1], part, contents)
+
+        # A directory must get its mode before its files create it.
+        for pair in plan.pairs:
+            if plan.isdir(pair[0]):
+                save(pair, None)
+        read_all(self._grid.api, [pair for pair in plan.pairs if not plan.isdir(pair[0])], plan.listed, save)
+
+    def cat(self, path: Any, recursive: bool = False, on_error: str = "raise", **options: Any) -> Any:
+        """Returns the contents of a file, or a dictionary of the contents of several."""
+        plan = _Planner(self._grid)
+        if not isinstance(AbstractFileSystem.cat(plan, path, recursive=recursive, **options), dict):
+            return self.cat_file(plan.pairs[0][0], **options)
+        found: dict[str, bytes | Exception] = {}
+
+        def keep(pair: tuple[str, Any], contents: bytes | None) -> None:
+            try:
+                found[pair[0]] = self.cat_file(pair[0], **options) if contents is None else contents
+            except Exception as error:
+                if on_error == "raise":
+                    raise
+                if on_error == "return":
+                    found[pair[0]] = error
+
+        is_whole = options.get("start") is None and options.get("end") is None
+        read_all(self._grid.api, plan.pairs, plan.listed if is_whole else {}, keep)
+        return {name: found[name] for name, _ in plan.pairs if name in found}
 
     def cp_file(self, path1: str, path2: str, *, _plan: list[tuple[str, str]] | None = None, **_: Any) -> None:
         """Copies a file or makes a directory like another, with its permissions. Within a volume, no data moves."""
@@ -134,13 +255,9 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
     ) -> None:
         """Downloads a file. Like `cp`, it gives a new file or directory its source's mode, less the umask."""
         if outfile is None and not isfilelike(lpath):
-            entry = self.info(rpath)
-            if entry["type"] == "directory":
-                os.makedirs(lpath, entry["mode"] & 0o777 | 0o700, exist_ok=True)
-                return
-            os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
-            os.close(os.open(lpath, os.O_WRONLY | os.O_CREAT, entry["mode"] & 0o777 | 0o600))
-        super().get_file(rpath, lpath, callback or NoOpCallback(), outfile, **options)
+            self._download(self.info(rpath), lpath, callback or NoOpCallback())
+        else:
+            super().get_file(rpath, lpath, callback or NoOpCallback(), outfile, **options)
 
     def put_file(
         self, lpath: str, rpath: str, callback: Callback | None = None, mode: str = "overwrite", **_: Any
@@ -191,10 +308,38 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
             if page["isWhole"]:
                 return
 
-    def _remove(self, path: str, is_directory: bool, depth: float) -> None:
+    def _remove(self, path: str, is_directory: bool, depth: int | None) -> None:
+        if depth is None:
+            while not post(self._grid.api, "removals", path, path=split(path)[1])["isDone"]:
+                pass
+            return
         for child in self.ls(path) if is_directory and depth > 0 else ():
             self._remove(child["name"], child["type"] == "directory", depth - 1)
         self._change("remove", path, isDirectory=is_directory)
+
+    def _can_batch(self, targets: list[str], options: Mapping[str, Any]) -> bool:
+        """A batch overwrites at once, and in any order."""
+        is_plain = not self._intrans and options.get("mode", "overwrite") == "overwrite"
+        return is_plain and 1 < len(targets) == len(set(targets))
+
+    def _write_all(self, writes: list[Write], existing_directories: Iterable[str]) -> None:
+        for parent in sorted({self._parent(write.path) for write in writes}.difference(existing_directories)):
+            if "/" in parent:
+                self.makedirs(parent, exist_ok=True)
+        write_all(self._grid.api, writes)
+
+    def _download(
+        self, entry: Mapping[str, Any], local: Any, callback: Callback, contents: bytes | None = None
+    ) -> None:
+        if entry["type"] == "directory":
+            os.makedirs(local, entry["mode"] & 0o777 | 0o700, exist_ok=True)
+            return
+        os.makedirs(os.path.dirname(os.path.abspath(local)), exist_ok=True)
+        chunks = self._contents("GET", entry["name"]).chunks() if contents is None else [contents]
+        callback.set_size(entry["size"])
+        with open(local, "wb", opener=partial(os.open, mode=entry["mode"] & 0o777 | 0o600)) as file:
+            for chunk in chunks:
+                callback.relative_update(file.write(chunk))
 
     def _move_pairs(self, pairs: list[tuple[str, str]]) -> None:
         """Moves each file, and then removes the source directories. Raises `OSError` if one is not empty."""
@@ -251,32 +396,90 @@ class RoostFileSystem(AbstractFileSystem):  # type: ignore[misc]
             raise
 
     def _split(self, path: str) -> tuple[str, str]:
-        """Returns the volume, encoded for a URL, and the path in it."""
-        volume, _, rest = self._strip_protocol(path).partition("/")
-        return segment(volume), f"/{rest}"
+        return split(self._strip_protocol(path))
 
     def _contents(self, method: str, path: str, **options: Any) -> Response:
         volume, rest = self._split(path)
-        with _os_errors(path):
+        with os_errors(path):
             return self._grid.api.request(method, f"/xfs/files/{volume}{quote(rest)}", **options)
 
     def _query(self, route: str, path: str, **query: object) -> Any:
         volume, rest = self._split(path)
-        with _os_errors(path):
+        with os_errors(path):
             return self._grid.api.get(f"/xfs/volumes/{volume}/{route}", path=rest, **query)
 
     def _change(self, type: str, path: str, **fields: object) -> None:
         volume, rest = self._split(path)
-        with _os_errors(path):
+        with os_errors(path):
             self._grid.api.post(f"/xfs/volumes/{volume}/changes", type=type, path=rest, **fields)
 
     def _change_pair(self, type: str, source: str, target: str) -> None:
         volume, rest = self._split(source)
         self._make_parents(target)
-        with _os_errors(source):
+        with os_errors(source):
             self._grid.api.post(
                 f"/xfs/volumes/{volume}/changes", type=type, to=self._split(target)[1], **{"from": rest}
             )
+
+
+class _Planner(RoostFileSystem):
+    """Runs fsspec's own rules for patterns and targets for one call, and records the files instead of copying them."""
+
+    cachable = False
+
+    def __init__(self, grid: Grid) -> None:
+        super().__init__(grid)
+        self.pairs: list[tuple[str, Any]] = []
+        #: The entries that listings have shown. A link is one of them only if it leads to a file.
+        self.listed: dict[str, dict[str, Any]] = {}
+        #: The answers of `info`, which follows links.
+        self._followed: dict[str, dict[str, Any]] = {}
+
+    def info(self, path: str, **_: Any) -> dict[str, Any]:
+        if path not in self.listed and path not in self._followed:
+            self._followed[path] = super().info(path)
+        return self.listed.get(path) or self._followed[path]
+
+    def ls(self, path: str, detail: bool = True, **_: Any) -> list[Any]:
+        found = super().ls(path)
+        self.listed.update((info["name"], info) for info in found if "version" in info and info["type"] != "link")
+        return found if detail else [info["name"] for info in found]
+
+    def put_file(self, lpath: str, rpath: str, *_: Any, **__: Any) -> None:
+        self.pairs.append((lpath, self._strip_protocol(rpath)))
+
+    def get_file(self, rpath: str, lpath: Any = None, *_: Any, **__: Any) -> None:
+        self.pairs.append((self._strip_protocol(rpath), lpath))
+
+    def cat_file(self, path: str, *_: Any, **__: Any) -> bytes:
+        self.get_file(path)
+        return b""
+
+
+class _Progress:
+    """Counts the files of one call for its callback, from any thread."""
+
+    def __init__(self, callback: Callback | None, count: int) -> None:
+        self._callback = callback or NoOpCallback()
+        self._callback.set_size(count)
+        self._lock = threading.Lock()
+
+    @contextmanager
+    def of(self, source: str, target: Any) -> Iterator[Callback]:
+        """Gives a file a callback of its own, as fsspec does since 2024.2, and counts the file once it is done."""
+        can_branch = hasattr(Callback, "branched")
+        with self._callback.branched(source, target) if can_branch else nullcontext(NoOpCallback()) as part:
+            yield part
+        self.add(1)
+
+    def add_done(self, source: str, target: str, size: int) -> None:
+        with self.of(source, target) as part:
+            part.set_size(size)
+            part.relative_update(size)
+
+    def add(self, count: int) -> None:
+        with self._lock:
+            self._callback.relative_update(count)
 
 
 class RoostFile(AbstractBufferedFile):  # type: ignore[misc]
@@ -348,6 +551,11 @@ def _chunks(file: IO[bytes], callback: Callback) -> Iterator[bytes]:
         callback.relative_update(len(chunk))
 
 
+def _read_small(path: str) -> bytes:
+    with open(path, "rb") as file:
+        return file.read(WRITTEN_BYTES_MAX + 1)
+
+
 def _if_unchanged(entry: Mapping[str, Any]) -> dict[str, str]:
     return {"if-match": f'"{entry["version"]}"'}
 
@@ -363,16 +571,3 @@ def _directory(name: str) -> dict[str, Any]:
 
 def _os_error(number: int, path: str) -> OSError:
     return OSError(number, os.strerror(number), path)
-
-
-@contextmanager
-def _os_errors(path: str) -> Iterator[None]:
-    """Raises `OSError` for errors about a file. An outage stays a `RoostError`, which fsspec's walks do not skip."""
-    try:
-        yield
-    except RoostError as error:
-        if (number := getattr(errno, _ERRNO_NAMES.get(error.code, error.code), None)) is None:
-            raise
-        has_advice = error.code in _ERRNO_NAMES or error.code == "EACCES"
-        message = f"{error.message}; {error.hint}" if has_advice else error.message
-        raise OSError(number, message, path) from None
