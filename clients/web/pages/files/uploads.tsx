@@ -7,6 +7,10 @@ import { uploadQueue } from './requests.ts'
 import { isActive, type Upload } from './upload-queue.ts'
 
 const SHOWN_COUNT_MAX = 8
+/** The least time between redraws during uploads. A redraw costs more than sending a small file. */
+const REDRAW_MS = 250
+/** While uploads go on, the page's queries are repeated only once no file has been stored for this long. */
+const REFRESH_MS = 3_000
 /** The states, in the order in which they need the user's attention. */
 const ORDER = ['conflict', 'failed', 'omitted', 'sending', 'cancelled', 'skipped', 'waiting', 'done'] as const
 const LABELS = { waiting: 'Waiting', done: 'Uploaded', skipped: 'Skipped', cancelled: 'Cancelled' }
@@ -15,13 +19,23 @@ const LABELS = { waiting: 'Waiting', done: 'Uploaded', skipped: 'Skipped', cance
 export function Uploads(): JSX.Element | null {
   const [, setRevision] = useState(0)
   const [isExpanded, setExpanded] = useState(false)
-  useLayoutEffect(() => uploadQueue.watch(() => setRevision((before) => before + 1)), [])
+  useLayoutEffect(() => {
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const redraw = (): void => {
+      timer = undefined
+      setRevision((before) => before + 1)
+    }
+    return uploadQueue.watch(() => {
+      if (uploadQueue.uploads.some(isActive)) timer ??= setTimeout(redraw, REDRAW_MS)
+      else setRevision((before) => before + 1)
+    })
+  }, [])
   const { uploads } = uploadQueue
   const active = uploads.filter(isActive)
   const isBusy = active.length > 0
   const byState = Object.groupBy(uploads, ({ state }) => state.type)
   const { conflict = [], failed = [], waiting = [], done = [] } = byState
-  const stored = useDebounced(done.length > 0 && `${done.length} ${done.at(-1)?.id}`)
+  const stored = useDebounced(done.length > 0 && `${done.length} ${done.at(-1)?.id}`, isBusy ? REFRESH_MS : 0)
   useEffect(() => {
     if (stored) refreshAll()
   }, [stored])
