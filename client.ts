@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
+import { isAbsolute, resolve } from 'node:path'
 import { hc } from 'hono/client'
 import {
   findActiveEnvironment,
@@ -24,7 +24,7 @@ import {
   type RunOptions,
 } from './clients/typescript/index.ts'
 import { loadSqlClient, type SqlClient, loadMetricClient, type MetricClient } from './plugins/monitor/index.ts'
-import { loadFileClient, type FileApp, type FileBytes } from './xfs/index.ts'
+import { loadFileClient, type CopyReply, type FileApp, type FileBytes } from './xfs/index.ts'
 import {
   fetchFor,
   fetchStatus,
@@ -65,6 +65,7 @@ export type {
 } from './clients/typescript/index.ts'
 export type { FindEvent, FindQuery, WatchEvent } from './node/client/index.ts'
 export type { SqlResult, MetricEvent, MetricHistory } from './plugins/monitor/index.ts'
+export type { CopyReply } from './xfs/index.ts'
 export type { SignedStatement } from './overlay/contract/index.ts'
 
 export interface ConnectOptions {
@@ -110,6 +111,10 @@ export interface RoostClient extends FileBytes {
   upgradeOffer(): Promise<UpgradeReport>
   /** Names the run that wrote a local file, and says whether its inputs have changed since. */
   origin(path: string): Promise<FileOrigin>
+  /** Copies a local file or directory to a volume, like `roost fs put -r`. For many files, it is much faster than `write`. */
+  upload(localPath: string, volumePath: string, options?: { readonly force?: boolean }): Promise<CopyReply>
+  /** Copies a file or directory from a volume, like `roost fs get -r`. */
+  download(volumePath: string, localPath: string, options?: { readonly force?: boolean }): Promise<CopyReply>
   topic<Data = unknown>(name: string, options?: { readonly space?: string }): Topic<Data>
   /** The shared objects of your default space, which only you and your jobs can use. */
   readonly objects: Objects
@@ -215,6 +220,8 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     },
     upgradeOffer: () => api.json('/upgrade'),
     origin: (path) => api.json('/jobs/origin', { body: { path: resolve(path) } }),
+    upload: (from, to, { force } = {}) => api.json('/volumes/upload', { body: { from: absolute(from), to, force } }),
+    download: (from, to, { force } = {}) => api.json('/volumes/download', { body: { from, to: absolute(to), force } }),
     topic: (name, { space = 'default' } = {}) => new Topic(sharedApi, name, space),
     objects: new Objects(sharedApi, 'default'),
     objectsIn: (space) => new Objects(sharedApi, space),
@@ -249,6 +256,12 @@ export async function connect(options: ConnectOptions = {}): Promise<RoostClient
     fetch,
     sign,
   }
+}
+
+/** Unlike `resolve`, keeps a final `/` or `/.`, which tells a copy where to go. */
+function absolute(path: string): string {
+  if (path === '') throw new RoostError('USAGE', 'the local path is empty')
+  return isAbsolute(path) ? path : `${process.cwd()}/${path}`
 }
 
 function ownVersion(): string {

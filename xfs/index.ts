@@ -32,7 +32,7 @@ export const plugin: Plugin = {
 }
 
 export type { FileApp } from './service/index.ts'
-export type { FileBytes } from './commands/index.ts'
+export type { CopyReply, FileBytes } from './commands/index.ts'
 
 /** Loads the file methods of the client library. */
 export const loadFileClient = async () => (await import('./commands/index.ts')).createFileClient

@@ -1,6 +1,7 @@
 import type { CommandContext, ConsoleAction, PlainRoutes, PluginCheck } from '../../overlay/contract/index.ts'
 
 export { createFileClient, type FileBytes } from './client-api.ts'
+export type { CopyReply } from './plain-routes.ts'
 export { commands } from './definitions/index.ts'
 
 export async function loadConsoleActions(): Promise<Readonly<Record<string, ConsoleAction>>> {

@@ -52,6 +52,21 @@ void entry::move(const std::string& target) {
 
 void entry::remove() const { session_.call("DELETE", contents_route()); }
 
+void entry::remove_all() const {
+  const std::string route = "/xfs/volumes/" + detail::escape(volume_) + "/removals";
+  for (bool is_done = false; !is_done;) is_done = session_.call("POST", route, {{"path", path_}}).at("isDone");
+}
+
+void entry::upload(const std::string& local) const {
+  const json request = {{"from", detail::absolute_path(local)}, {"to", get_url()}};
+  detail::warn(session_.call("POST", "/volumes/upload", request).at("warnings"));
+}
+
+void entry::download(const std::string& local) const {
+  const json request = {{"from", get_url()}, {"to", detail::absolute_path(local)}};
+  detail::warn(session_.call("POST", "/volumes/download", request).at("warnings"));
+}
+
 json entry::query(const std::string& what, const std::string& more) const {
   const std::string route = "/xfs/volumes/" + detail::escape(volume_) + "/" + what;
   return session_.call("GET", route + "?path=" + detail::escape(path_) + more);

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <cmath>
-#include <istream>
-#include <ostream>
+#include <filesystem>
+#include <iostream>
 
 namespace roost::detail {
 namespace {
@@ -132,6 +132,12 @@ std::string escape(const std::string& text) {
       curl_easy_escape(nullptr, text.c_str(), static_cast<int>(text.size())), curl_free);
   if (!escaped) throw std::bad_alloc();
   return escaped.get();
+}
+
+std::string absolute_path(const std::string& path) { return (std::filesystem::current_path() / path).string(); }
+
+void warn(const std::vector<std::string>& warnings) {
+  for (const auto& warning : warnings) std::clog << "roost: " + warning + "\n";
 }
 
 json parse_reply(const std::string& text) {

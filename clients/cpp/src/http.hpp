@@ -66,6 +66,12 @@ std::string escape(const std::string& text);
 
 json parse_reply(const std::string& text);
 
+/// Returns a local path as the daemon needs it.
+std::string absolute_path(const std::string& path);
+
+/// Prints the warnings of a reply.
+void warn(const std::vector<std::string>& warnings);
+
 /// Converts a reply with an `error` field, or any other reply with a failing HTTP status.
 exception exception_from(const std::string& reply, long status);
 

@@ -1,6 +1,5 @@
 #include <algorithm>
-#include <filesystem>
-#include <iostream>
+#include <ostream>
 #include <roost/job.hpp>
 
 #include "http.hpp"
@@ -11,7 +10,8 @@ namespace {
 /// The length of one wait request. Each reply shows that the daemon is back after an outage.
 constexpr int poll_ms = 60'000;
 
-std::string absolute_path(const std::string& path) { return (std::filesystem::current_path() / path).string(); }
+using detail::absolute_path;
+using detail::warn;
 
 std::string where_of(const description& what) {
   std::string hosts;
@@ -50,10 +50,6 @@ std::vector<std::string> column(const json& rows, const char* name) {
   std::vector<std::string> values;
   for (const json& row : rows) values.push_back(row.at(name));
   return values;
-}
-
-void warn(const std::vector<std::string>& warnings) {
-  for (const auto& warning : warnings) std::clog << "roost: " + warning + "\n";
 }
 
 json jobs_from(const session& grid, const std::string& path) {

@@ -58,6 +58,13 @@ final class Checks {
 
     assert grid.upgradeOffer().get("state").asString().equals("none");
 
+    Entry stored = new Entry(grid, "java:/java-folder");
+    stored.upload(folder);
+    stored.download(Path.of("java-copy"));
+    assert Files.readString(Path.of("java-copy/out/2/copy")).equals("a");
+    stored.removeAll();
+    assert fails(Kind.DOES_NOT_EXIST, () -> stored.download(Path.of("java-copy")));
+
     SharedObjects shared = new SharedObjects(grid);
     shared.transact(
         change -> {

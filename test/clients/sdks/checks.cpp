@@ -76,6 +76,13 @@ static void check(const char* held_id) {
 
   assert(grid.upgrade_offer().at("state") == "none");
 
+  const fs::entry stored(grid, "java:/cpp-folder");
+  stored.upload("cpp-sweep");
+  stored.download("cpp-copy");
+  assert(std::ifstream("cpp-copy/out/2/copy").get() == 'a');
+  stored.remove_all();
+  assert(fails(error::DoesNotExist, [&] { stored.download("cpp-copy"); }));
+
   const roost::objects shared(grid);
   int attempts = 0;
   shared.transact([&](roost::transaction& change) {

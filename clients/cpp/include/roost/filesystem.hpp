@@ -26,6 +26,12 @@ class entry {
   void move(const std::string& target);
   /// Removes a file or an empty directory.
   void remove() const;
+  /// Removes the entry and everything below it, without following links. A failure keeps the earlier removals.
+  void remove_all() const;
+  /// Copies a local file or directory to this name, or into it if it is a directory, like `roost fs put -r`.
+  void upload(const std::string& local) const;
+  /// Copies the entry to a local name, or into it if it is a directory, like `roost fs get -r`.
+  void download(const std::string& local) const;
 
  protected:
   json query(const std::string& what, const std::string& more = "") const;

@@ -57,6 +57,22 @@ describe('curl', () => {
     expect((await call(`/jobs/${id}/download`, {})).error.hint).toContain('`to`')
   })
 
+  test('uploads and downloads a folder, and replaces local files only when told to', async () => {
+    const [from, to] = [mkdtempSync(join(machine.home, 'sent-')), mkdtempSync(join(machine.home, 'got-'))]
+    mkdirSync(join(from, 'deep'))
+    writeFileSync(join(from, 'deep/key'), 'secret', { mode: 0o600 })
+    writeFileSync(join(from, 'note'), 'new')
+    expect(await call('/volumes/upload', { from, to: 'vault:/sent' })).toMatchObject({ filesCount: 2, bytes: 9 })
+    writeFileSync(join(to, 'note'), 'my own')
+    expect((await call('/volumes/download', { from: 'vault:/sent/.', to })).error.code).toBe('CONFLICT')
+    expect(readFileSync(join(to, 'note'), 'utf8')).toBe('my own')
+    await grid.download('vault:/sent/.', to, { force: true })
+    expect(['note', 'deep/key'].map((name) => readFileSync(join(to, name), 'utf8'))).toEqual(['new', 'secret'])
+    expect(statSync(join(to, 'deep/key')).mode & 0o777).toBe(0o600)
+    await expect(grid.download('vault:/sent', join(to, 'missing/parent'))).rejects.toThrow('cannot write')
+    expect((await call('/volumes/upload', { from: '-', to: 'vault:/sent' })).error.code).toBe('USAGE')
+  })
+
   test('keeps the spelling of numbers that become text', async () => {
     const numbers = ['1799084839339285351', '1.0', '1.10', '1e3', '1E-5', '-0', '1e999', '7']
     const table = `{${numbers.map((number, at) => `"n${at}":${number}`).join()}}`
@@ -234,7 +250,7 @@ describe('scoped tokens', () => {
         }
     }
     const powerful =
-      /fleet|invites|tickets|tokens|keys|console|credentials|endpoint|\/transfers|deliveries|download|urls|^(?!GET).* \/(vo|node|machines)\//
+      /fleet|invites|tickets|tokens|keys|console|credentials|endpoint|\/transfers|deliveries|download|upload$|urls|^(?!GET).* \/(vo|node|machines)\//
     expect(admitted.filter((route) => powerful.test(route))).toEqual([])
   })
 

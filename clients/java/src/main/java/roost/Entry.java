@@ -1,5 +1,6 @@
 package roost;
 
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Matcher;
@@ -66,6 +67,24 @@ public sealed class Entry permits File, Directory {
     session.call("DELETE", contentsRoute(), null);
   }
 
+  /** Removes the entry and everything below it, without following links. A failure keeps the earlier removals. */
+  public void removeAll() {
+    for (boolean isDone = false; !isDone; ) {
+      Json step = session.call("POST", "/xfs/volumes/" + volume + "/removals", Map.of("path", path));
+      isDone = step.get("isDone").asBoolean();
+    }
+  }
+
+  /** Copies a local file or directory to this name, or into it if it is a directory, like {@code roost fs put -r}. */
+  public void upload(Path local) {
+    transfer("upload", local.toAbsolutePath().toString(), getUrl());
+  }
+
+  /** Copies the entry to a local name, or into it if it is a directory, like {@code roost fs get -r}. */
+  public void download(Path local) {
+    transfer("download", getUrl(), local.toAbsolutePath().toString());
+  }
+
   Json query(String what, String more) {
     return session.get("/xfs/volumes/" + volume + "/" + what + "?path=" + Session.escape(path) + more);
   }
@@ -92,6 +111,10 @@ public sealed class Entry permits File, Directory {
 
   static RoostException invalid(String message) {
     return new RoostException(Kind.BAD_PARAMETER, "USAGE", message);
+  }
+
+  private void transfer(String direction, String from, String to) {
+    Session.warn(session.call("POST", "/volumes/" + direction, Map.of("from", from, "to", to)).get("warnings"));
   }
 
   private String pathInVolume(String url) {
