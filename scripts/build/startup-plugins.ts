@@ -40,7 +40,7 @@ export const asCachedScript: Plugin = {
   async generateBundle(_options, bundle) {
     const command = chunkNamed(bundle, 'command')
     const names = namesIn(command.code)
-    const body = command.code
+    const body = withoutFacades(command, bundle)
       .replace(EXPORTS, '')
       .replaceAll(/\bimport\((?="\.\/|pathToFileURL)/g, 'importModule(')
       .replaceAll('import.meta.url', 'moduleUrl')
@@ -65,6 +65,26 @@ const [${variables.map(([local]) => local).join(', ')}] = run((id) => import(id)
 export { ${variables.map((both) => both.join(' as ')).join(', ')} };
 `
   },
+}
+
+/**
+ * Returns a chunk's code without the lazy imports that lead back to the chunk itself. The bundler gives each of them a
+ * file of re-exports, and `roost run` would load eleven of those.
+ */
+function withoutFacades({ code, fileName }: OutputChunk, bundle: OutputBundle): string {
+  const locals = new Map(namesIn(code).map(([local, exported]) => [exported, local]))
+  // These are at the top level, where no local name hides an export.
+  const getters: string[] = []
+  const inlined = code.replaceAll(/\bimport\("\.\/([^"]+)"\)/g, (call, target: string) => {
+    const file = bundle[target]
+    const facade = file?.type === 'chunk' ? file.code.trim() : ''
+    if (!/^export \{[^}]+\} from "[^"]+";$/.test(facade) || !facade.endsWith(`"./${fileName}";`)) return call
+    const members = namesIn(facade).map(([inner, outer]) => `${outer}: ${locals.get(inner)}`)
+    const getter = `facade$${getters.length}`
+    getters.push(`function ${getter}() { return { ${members.join(', ')} } }`)
+    return `Promise.resolve().then(${getter})`
+  })
+  return [inlined, ...getters].join('\n')
 }
 
 function chunkNamed(bundle: OutputBundle, wanted: string): OutputChunk {
