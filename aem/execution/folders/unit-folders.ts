@@ -15,7 +15,9 @@ import { bytesText, ENVIRONMENT_ARCHIVE, type Snapshot, type UnitOrder, trustDom
 import { HOME_NAME } from '../unit-directory.ts'
 import {
   amendBaseline,
+  baselineTimeOf,
   hasBaseline,
+  mayBeRewritten,
   recordBaseline,
   removeBaseline,
   sealResults,
@@ -248,10 +250,13 @@ export class UnitFolders {
     return this.#spares.clear()
   }
 
-  #rewriteCheckOf({ directory }: Unit, copy: WorkingCopy): RewriteCheck {
+  #rewriteCheckOf({ order, directory }: Unit, copy: WorkingCopy): RewriteCheck {
     // A network file system may revise every change time after the checkout, and the whole folder would be read.
     const isSuspect = this.#dependencies.isRemote ? touchTestOf(directory!) : (): boolean => true
-    return (found) => isSuspect(found) && copy.isRewritten(directory!.work, found)
+    // An element's version has a place of its own, so it is a result even if it equals the input. For other jobs, that changes nothing.
+    const countsAsWritten = (found: Found): boolean =>
+      order.array !== undefined && mayBeRewritten(found) && found.stats.ctimeMs > baselineTimeOf(directory!)
+    return (found) => isSuspect(found) && copy.isRewritten(directory!.work, found, countsAsWritten)
   }
 
   async #fill(unit: Unit, snapshot: Snapshot, { reuses }: { readonly reuses: boolean }): Promise<void> {

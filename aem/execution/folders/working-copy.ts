@@ -36,7 +36,7 @@ import {
   type Manifest,
 } from '../../data/folders/index.ts'
 import type { UnitUser } from '../isolation/index.ts'
-import { isInCache, type Amendment, type Found } from '../results/index.ts'
+import { isInCache, type Amendment, type Found, type RewriteCheck } from '../results/index.ts'
 import { hasContent } from './file-content.ts'
 import { Stamps } from './stamps.ts'
 import { Survey } from './survey.ts'
@@ -202,15 +202,16 @@ export class WorkingCopy {
   }
 
   /**
-   * Returns whether a file has other contents although its size, time and mode are as they were. It reads the file only if
-   * its change time is new, which chmod, chown and a hard link also cause. Returns undefined for a file from elsewhere.
+   * Returns whether a file was written although its size, time and mode are as they were. Only its change time shows that, and
+   * chmod, chown and a hard link also set it. So its contents decide, unless `countsAsWritten` does. Returns undefined for a file
+   * from elsewhere.
    */
-  isRewritten(root: string, { name, stats }: Found): false | undefined | Promise<boolean> {
-    const at = this.manifest.positions.get(name) ?? -1
+  isRewritten(root: string, found: Found, countsAsWritten: (found: Found) => boolean): ReturnType<RewriteCheck> {
+    const at = this.manifest.positions.get(found.name) ?? -1
     const entry = this.manifest.entries[at]
     if (entry?.type !== 'file') return undefined
-    if (!this.#stamps.differsOnlyInChangeTime(at, stats)) return false
-    return hasContent(root, entry).then((isSame) => !isSame)
+    if (!this.#stamps.differsOnlyInChangeTime(at, found.stats)) return false
+    return countsAsWritten(found) || hasContent(root, entry).then((isSame) => !isSame)
   }
 
   /** Starts the survey that `split` needs. Entries for which `isWanted` is true stay even if they are untouched. */

@@ -1,4 +1,4 @@
-import { existsSync, lstatSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, lstatSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { open, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -31,7 +31,7 @@ export const CLOCK_TICK_MS = 10
 export type Stamp = readonly [bytes: number, mtimeMs: number, mode: number, inode: number, content?: string]
 /** Returns the `contentIdOf` an input file, if it is known. */
 export type ContentLookup = (name: string) => string | undefined
-const [TIME_AT, MODE_AT] = [1, 2] as const
+const MODE_AT = 2
 /** The position of the inode in a stamp. It is 0 if the file has moved to another node. */
 export const INODE_AT = 3
 export type Sandbox = Pick<UnitDirectory, 'path' | 'work'>
@@ -65,11 +65,24 @@ export async function storeBaseline(sandbox: Sandbox, stamps: Iterable<Amendment
   if (count === 0) return
   writePiece(partial, ']', 'a')
   renameSync(partial, file)
+  await awaitNextTick(file)
 }
 
 /** Updates the baseline for inputs that were written or removed since, without rewriting it. Returns their number. */
-export function amendBaseline({ path }: Sandbox, amendments: Iterable<Amendment>): Promise<number> {
-  return writeStamps(join(path, AMENDMENTS), amendments, 'a', (json) => `${json}\n`)
+export async function amendBaseline({ path }: Sandbox, amendments: Iterable<Amendment>): Promise<number> {
+  const count = await writeStamps(join(path, AMENDMENTS), amendments, 'a', (json) => `${json}\n`)
+  if (count > 0) await awaitNextTick(join(path, AMENDMENTS))
+  return count
+}
+
+/** Waits until the file system's clock has passed a file's time. A write within the same tick could leave an input's times unchanged. */
+async function awaitNextTick(file: string): Promise<void> {
+  const { mtimeMs } = lstatSync(file)
+  for (let waitedMs = 0; waitedMs < CLOCK_TICK_MS; waitedMs++) {
+    chmodSync(file, 0o600)
+    if (lstatSync(file).ctimeMs > mtimeMs) return
+    await setTimeout(1)
+  }
 }
 
 /** Writes stamps in pieces, and returns their number. Without any, it creates no file. */
@@ -80,22 +93,18 @@ async function writeStamps(
   frame: (json: string, at: number) => string,
 ): Promise<number> {
   const slice = new TimeSlice()
-  let [piece, flag, count, isRecent] = ['', firstFlag, 0, false]
+  let [piece, flag, count] = ['', firstFlag, 0]
   const flush = (): void => {
     writePiece(file, piece, flag)
     ;[piece, flag] = ['', 'a']
   }
   for (const row of stamps) {
-    const [, stamp] = row
     piece += frame(JSON.stringify(row), count)
     count += 1
-    isRecent ||= !isDirectory(stamp) && Math.abs(Date.now() - stamp[TIME_AT]) < CLOCK_TICK_MS
     if (piece.length >= PIECE_CHARS) flush()
     if (slice.isOver) await slice.next()
   }
   if (piece !== '') flush()
-  // A write within the same tick would leave the file's time unchanged.
-  if (isRecent) await setTimeout(CLOCK_TICK_MS)
   return count
 }
 
@@ -141,12 +150,20 @@ export function hasBaseline({ path }: Sandbox): boolean {
  * size and time. Both times come from the file system's clock. A runner records and amends its baseline after it has started.
  */
 export function touchTestOf({ path }: Sandbox): (found: Found) => boolean {
-  const timeOf = (name: string): number | undefined => lstatSync(join(path, name), { throwIfNoEntry: false })?.mtimeMs
-  const startedMs = Math.max(timeOf(CLAIM) ?? Infinity, timeOf(BASELINE) ?? 0, timeOf(AMENDMENTS) ?? 0)
+  const startedMs = Math.max(timeOf(path, CLAIM) ?? Infinity, baselineTimeOf({ path }))
   return ({ stats }) => stats.isFile() && stats.ctimeMs > startedMs
 }
 
-/** Returns whether a touched file counts as rewritten if its old contents are unknown. A new hard link explains the touch. */
+/** Returns when a baseline was last recorded or amended. A file that is written afterwards has a later change time. */
+export function baselineTimeOf({ path }: Pick<Sandbox, 'path'>): number {
+  return Math.max(timeOf(path, BASELINE) ?? 0, timeOf(path, AMENDMENTS) ?? 0)
+}
+
+function timeOf(path: string, name: string): number | undefined {
+  return lstatSync(join(path, name), { throwIfNoEntry: false })?.mtimeMs
+}
+
+/** Returns whether a touched file counts as rewritten, whatever its contents. A new hard link explains the touch. */
 export function mayBeRewritten({ stats }: Found): boolean {
   return stats.nlink === 1
 }

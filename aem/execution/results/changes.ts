@@ -68,7 +68,7 @@ interface ScanOptions {
 }
 
 /**
- * Says whether a file that matches its stamp has other contents, or returns undefined if it does not know the file. Most
+ * Says whether a file that matches its stamp has been rewritten, or returns undefined if it does not know the file. Most
  * files should need no promise.
  */
 export type RewriteCheck = (found: Found) => boolean | undefined | Promise<boolean>

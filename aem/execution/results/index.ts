@@ -5,6 +5,8 @@ export {
   loadInherited,
   recordBaseline,
   recordInherited,
+  baselineTimeOf,
+  mayBeRewritten,
   touchTestOf,
   moveBaseline,
   removeBaseline,

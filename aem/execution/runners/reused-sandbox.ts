@@ -1,7 +1,14 @@
 import { closeSync, fstatSync, ftruncateSync, lstatSync, openSync } from 'node:fs'
 import { listNames } from '../../data/folders/index.ts'
 import type { InputRestorer, UnitFolders } from '../folders/index.ts'
-import { amendBaseline, loadInherited, recordBaseline, scratchAmong, scratchPathOf } from '../results/index.ts'
+import {
+  amendBaseline,
+  loadInherited,
+  recordBaseline,
+  scratchAmong,
+  scratchPathOf,
+  type Amendment,
+} from '../results/index.ts'
 import { listOutputs } from '../staging/index.ts'
 import { isNotable } from '../stray-files.ts'
 import type { Unit } from '../unit.ts'
@@ -71,7 +78,7 @@ export class ReusedSandbox {
       for (const { fd } of written) ftruncateSync(fd)
       this.#tmp.remove(tmp)
       this.work.remove(work)
-      for (const name of work.inputs) await this.#restore(name)
+      await this.#restore(work.inputs)
     }
     const declared = await this.#listDeclared(entries)
     return { logBytes, changes: [...entries, ...scratch], declared, data, reset }
@@ -109,9 +116,12 @@ export class ReusedSandbox {
     return names
   }
 
-  async #restore(name: string): Promise<void> {
+  async #restore(names: readonly string[]): Promise<void> {
+    if (names.length === 0) return
     const restorer = (this.#restorer ??= await this.#folders.openRestorer(this.#unit))
-    const stamp = await this.work.restore(name, (path) => restorer.restore(name, path))
-    await amendBaseline(this.#unit.directory!, [[name, stamp]])
+    const restored: Amendment[] = []
+    for (const name of names)
+      restored.push([name, await this.work.restore(name, (path) => restorer.restore(name, path))])
+    await amendBaseline(this.#unit.directory!, restored)
   }
 }

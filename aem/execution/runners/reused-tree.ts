@@ -92,7 +92,7 @@ export class ReusedTree {
 
   /**
    * Returns changes as results, and the contents of their files, which may take up to `bytesMax`. `rewritten` names the
-   * inputs in which only the contents have changed.
+   * inputs that were written although their attributes are as they were.
    */
   read(
     { found, inputs }: TreeChanges,

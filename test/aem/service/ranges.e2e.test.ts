@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync, readdirSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, utimesSync, writeFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { until, type Machine } from '../../support/machine.ts'
@@ -71,6 +71,19 @@ test('isolated elements that share a runner find their inputs restored, and call
   expect(sandboxes.size).toBeLessThan(count)
   const { id } = await home.json('show', '@last')
   expect((await home.run('events', `${id}_140`)).stdout).toContain('hello')
+})
+
+test('in a reused sandbox, an element has what it rewrote as a result, and not what it linked to', async () => {
+  const [cwd, count] = [join(home.home, 'rewritten'), 60]
+  mkdirSync(cwd)
+  for (const name of ['source', 'copy', 'linked']) writeFileSync(join(cwd, name), 'same')
+  for (const name of ['source', 'copy']) utimesSync(join(cwd, name), 1e9, 1e9)
+  const command = 'case $ROOST_ARRAY_INDEX in *[02468]) cp -p source copy;; *) ln linked link;; esac'
+  const ran = await home.runWith({ cwd }, 'run', '--here', '--array', `1-${count}`, '--results', 'o', command)
+  expect(ran).toMatchObject({ status: 0 })
+  expect(numbers(count).map((index) => readdirSync(join(cwd, 'o', String(index))))).toEqual(
+    numbers(count).map((index) => [index % 2 === 0 ? 'copy' : 'link']),
+  )
 })
 
 test('every element runs exactly once although the controller is killed', async () => {

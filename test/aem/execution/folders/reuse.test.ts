@@ -1,3 +1,4 @@
+import { execSync } from 'node:child_process'
 import { hash } from 'node:crypto'
 import fs, { closeSync, linkSync, lstatSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
@@ -46,7 +47,7 @@ class Worker {
     this.#bytes = manifest.bytes
   }
 
-  async start({ isIsolated = true, ...fields }: Record<string, unknown> = {}): Promise<Started> {
+  async start({ isIsolated = true, setUp, ...fields }: Record<string, unknown> = {}): Promise<Started> {
     const directory = new UnitDirectory(join(this.#root, String((this.#unitsCount += 1))))
     mkdirSync(directory.work, { recursive: true })
     const order = { folder: { snapshot: { bytes: this.#bytes } }, limits: {}, inputs: [], outputs: [], ...fields }
@@ -54,6 +55,7 @@ class Worker {
     await this.#folders.checkOut(unit)
     if (unit.order.envFrom) rmSync(join(directory.work, ENVIRONMENT_ARCHIVE), { force: true })
     for (const { name } of unit.order.inputs) folderWith({ [name]: 'staged' }, directory.work)
+    if (typeof setUp === 'function') setUp(directory.work)
     await this.#folders.recordBaseline(unit)
     return unit
   }
@@ -171,6 +173,25 @@ test.each([
   const { entries } = await differenceOf(unit.directory)
   expect([...entries]).toMatchObject([{ type: 'file', name: 'rewritten', base: { bytes: 3 } }])
   expect(readFileSync(join(unit.directory.work, 'rewritten'), 'utf8')).toBe('new')
+})
+
+test.each([
+  { size: 'small', bytes: 0 },
+  { size: 'reused', bytes: 1024 ** 2 },
+])('in a $size folder, an element that writes a file as it was has it as a result', async ({ bytes }) => {
+  const worker = new Worker(4)
+  folderWith({ source: 'same', linked: 'x', 'set-up': 'y', big: Buffer.alloc(bytes) }, worker.source)
+  execSync('cp -p source copy', { cwd: worker.source })
+  await worker.send()
+  const resultsOf = async (command: string): Promise<string[]> => {
+    const setUp = (work: string): void => fs.chmodSync(join(work, 'set-up'), lstatSync(join(work, 'set-up')).mode)
+    const unit = await worker.start({ array: { index: 1 }, inputs: [{ name: 'staged' }], setUp })
+    execSync(command, { cwd: unit.directory.work })
+    await worker.end(unit)
+    return [...(await differenceOf(unit.directory)).entries].map(({ name }) => name).sort()
+  }
+  expect(await resultsOf('cp -p source copy; ln linked link')).toEqual(['copy', 'link'])
+  expect(await resultsOf('cat source copy linked')).toEqual([])
 })
 
 test('a rewritten input is a result without the record of the checkout, and after a checkpoint', async () => {
