@@ -1,4 +1,5 @@
 export { expandInputs } from '../../data/folders/scan/index.ts'
+export { selectFolder } from './job-files.ts'
 export { previewFolder, sendFolder } from './send-folder.ts'
 export type { FolderContext } from './folder-job.ts'
 export { checkoutOf } from './git-commit.ts'

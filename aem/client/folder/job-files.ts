@@ -4,10 +4,11 @@ import { join } from 'node:path'
 import { isWithin } from '../../data/disk/index.ts'
 import { diskPath, parentOf, PROVENANCE_NAME, type Entry } from '../../data/folders/index.ts'
 import {
+  expandInputs,
+  HashCache,
   selectFiles,
   settleDirectories,
   type EarlierResults,
-  type HashCache,
   type LocalInput,
   type Selection,
   type SelectOptions,
@@ -19,15 +20,31 @@ import type { FolderContext, FolderJob } from './folder-job.ts'
 import { withoutUnfinished } from './fetched-files.ts'
 import { withoutReplacedRuns } from './replaced-runs.ts'
 
+type SelectingContext = Pick<FolderContext, 'stateDir' | 'output' | 'signal'>
+
+/** What decides which files a job gets. */
+type JobFiles = Pick<FolderJob, 'description' | 'directory' | 'inputs' | 'fresh' | 'replaces'> &
+  Partial<Pick<FolderJob, 'sentResults'>>
+
+/** Lists what a job would be sent, without hashing any file. */
+export function selectFolder(context: SelectingContext, job: JobFiles): Promise<SettledSelection> {
+  const inputs = inputsOf(job)
+  return selectJobFiles(context, job, inputs, { cache: HashCache.forInputs(inputs), journal: journalOf(context, job) })
+}
+
+export function inputsOf({ description, directory, inputs }: JobFiles): LocalInput[] {
+  return expandInputs(description.stage.here ? [{ name: '.', file: directory }, ...inputs] : inputs)
+}
+
 /** Opens the record of the results in a job's folder, if it has one. */
-export function journalOf({ stateDir }: FolderContext, { description, directory }: FolderJob): Journal | undefined {
+export function journalOf({ stateDir }: SelectingContext, { description, directory }: JobFiles): Journal | undefined {
   return description.stage.here ? new Journal(stateDir, directory) : undefined
 }
 
 /** Lists a job's inputs. In its folder, that includes what earlier jobs wrote, even if Git ignores it. */
 export async function selectJobFiles(
-  context: FolderContext,
-  job: FolderJob,
+  context: SelectingContext,
+  job: JobFiles,
   inputs: readonly LocalInput[],
   { cache, journal }: { readonly cache: HashCache; readonly journal: Journal | undefined },
   onProgress: (entriesCount: number) => void = () => {},
@@ -46,8 +63,8 @@ export async function selectJobFiles(
 }
 
 async function selectWithResults(
-  { output }: FolderContext,
-  job: FolderJob,
+  { output }: SelectingContext,
+  job: JobFiles,
   inputs: readonly LocalInput[],
   journal: Journal,
   options: SelectOptions,
@@ -66,7 +83,7 @@ async function selectWithResults(
   const runs = (job.replaces ?? []).filter((run) => !parents.some((parent) => submittedIdOf(parent) === run))
   const finished = await withoutUnfinished(selected, journal, { output, named, parents })
   const selection = await withoutReplacedRuns(finished, journal, { output, named, runs })
-  for (const { path } of selection.results) job.sentResults.add(path)
+  for (const { path } of selection.results) job.sentResults?.add(path)
   const isResult = ({ type, path }: Selection['entries'][number]): boolean =>
     type === 'file' && !isTaken(path) && journal.recordOf(path) !== undefined
   const [first, ...others] = job.fresh ? selection.entries.filter(isResult) : []
@@ -98,6 +115,6 @@ export function contentDigestOf(job: FolderJob, entries: readonly Entry[], journ
 }
 
 /** Returns the paths that a job's downloads and mounts will take. */
-function reservedPathsOf({ description: { stage, mounts = [] } }: FolderJob): string[] {
+function reservedPathsOf({ description: { stage, mounts = [] } }: JobFiles): string[] {
   return [...(stage.from ?? []).map(({ name }) => name), ...mounts.map(({ directory }) => directory)]
 }

@@ -14,7 +14,6 @@ import {
 } from '../../../lib/terminal/index.ts'
 import { isWithin } from '../../data/disk/index.ts'
 import {
-  expandInputs,
   HashCache,
   LocalSnapshot,
   repositoryOf,
@@ -36,7 +35,7 @@ import { leftOutNotes } from '../left-out.ts'
 import { callDaemon, type FolderContext, type FolderJob } from './folder-job.ts'
 import { inPlaceFields, mountedFields } from './in-place.ts'
 import { writeProvenance } from './fetched-files.ts'
-import { contentDigestOf, journalOf, selectJobFiles } from './job-files.ts'
+import { contentDigestOf, inputsOf, journalOf, selectFolder, selectJobFiles } from './job-files.ts'
 
 /** How much new content a submit directory may have before the user is asked. */
 const UNASKED_BYTES_MAX = 1024 ** 3
@@ -80,12 +79,8 @@ export async function sendFolder(context: FolderContext, job: FolderJob): Promis
 export async function previewFolder(context: FolderContext, job: FolderJob): Promise<JobFields | undefined> {
   const mounted = await mountedFields(context, job)
   if (mounted) return mounted
-  const inputs = inputsOf(job)
   if (await inPlaceFields(context, job).catch(() => undefined)) return undefined
-  const selection = await selectJobFiles(context, job, inputs, {
-    cache: HashCache.forInputs(inputs),
-    journal: journalOf(context, job),
-  })
+  const selection = await selectFolder(context, job)
   context.output?.progress(`would send ${subjectOf(job)}: ${contentsText(selection)}`)
   const rates = (await fetchLinks(context.fetch).catch(() => [])).map(({ send }) => send)
   const bytes = sizeOf(selection.entries)
@@ -95,10 +90,6 @@ export async function previewFolder(context: FolderContext, job: FolderJob): Pro
     )
   for (const { text, level } of notesOn(job, selection)) context.output?.progress(text, level)
   return undefined
-}
-
-function inputsOf({ description, directory, inputs }: FolderJob): LocalInput[] {
-  return expandInputs(description.stage.here ? [{ name: '.', file: directory }, ...inputs] : inputs)
 }
 
 function subjectOf({ description, directory }: FolderJob): string {
@@ -282,7 +273,6 @@ function notesOn(job: FolderJob, selection: SettledSelection): Note[] {
   if (selection.results.some(({ type }) => type === 'file'))
     notes.push({
       text: `including ignored results of earlier jobs: ${contentsText({ entries: selection.results })}; leave them out with --fresh or .roostignore`,
-      topic: 'results',
     })
   // A directory with the user's own files has its own note, and the others belong to tools.
   const ignored = Object.groupBy(selection.ignored, (path) => (/\/$|(^|\/)\.git$/.test(path) ? 'directories' : 'files'))

@@ -25,6 +25,7 @@ import {
 import { isSafeName } from '../../data/disk/index.ts'
 import type { JobOptions } from '../job-options.ts'
 import { readHistory, writeHistory } from '../history.ts'
+import { rememberSources, sourcesFor, sourcesOf, workingDirectory, type JobSources } from '../job-sources.ts'
 import { rememberExported } from '../exported-variables.ts'
 import { latestRunOf, recordRerun, type Repetition } from '../runs.ts'
 import type { PastJob } from './past-job.ts'
@@ -106,10 +107,20 @@ export async function submitAndRemember(context: CommandContext, plan: Plan): Pr
   })
   if (plan.recipe) writeHistory(context, submitted.id, { ...plan.recipe, variables })
   else writeHistory(context, `${submitted.id}.signed`, digest)
+  const sources = sourcesOfPlan(context, plan)
+  if (sources) rememberSources(context, submitted.id, sources)
   if (submitted.leftOut) writeHistory(context, `${submitted.id}.left-out`, submitted.leftOut)
   await rememberExported(context, submitted.id, plan.exported)
   if (plan.repeats) recordRerun(context, submitted.id, plan.repeats)
   return submitted
+}
+
+/** Returns where a job's files come from. A rerun of stored files has the sources of the job that it repeats. */
+function sourcesOfPlan(context: CommandContext, plan: Plan): JobSources | undefined {
+  const { recipe, repeats, typed, inputs } = plan
+  if (repeats && !typed) return sourcesOf(context, repeats.id)
+  const directory = recipe?.directory ?? plan.directory ?? (typed && workingDirectory())
+  return directory === undefined || directory === '/' ? undefined : sourcesFor({ directory, inputs, fresh: plan.fresh })
 }
 
 /** Warns if a job needs the success of one that has failed and been rerun, since its user probably means the rerun. */

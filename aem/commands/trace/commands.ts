@@ -61,6 +61,7 @@ export async function origin(context: CommandContext, file: string, options: Dif
   const fields: [string, string | undefined][] = [
     ['job', `${shortId(job)} ${ran.filter(Boolean).join(' ')}`.trimEnd()],
     ['command', command],
+    ['item', traced.item],
     ['folder', traced.directory],
     ['git', git.filter(Boolean).join(' ')],
     ['file', `${fileText(traced)}${fetchedAs === traced.path ? '' : `; fetched as ${fetchedAs}`}`],
@@ -69,7 +70,7 @@ export async function origin(context: CommandContext, file: string, options: Dif
   for (const [label, text] of fields) if (text) context.output.line(label.padEnd(LABEL_CHARS) + printableLine(text))
   for (const line of inputLines(traced)) context.output.line(line)
   finish(context.output, traced)
-  if (options.exitCode && !traced.isCurrent) context.exit(1)
+  if (options.exitCode && traced.isCurrent === false) context.exit(1)
 }
 
 function fileText({ isEdited, isUnfinished }: FileOrigin): string {
@@ -77,14 +78,16 @@ function fileText({ isEdited, isUnfinished }: FileOrigin): string {
   return isUnfinished ? 'fetched while the job ran, so it may be incomplete' : 'as the job wrote it'
 }
 
-function inputLines({ job, changedInputs, omissions }: FileOrigin): string[] {
+function inputLines({ job, changedInputs, caveats, omissions }: FileOrigin): string[] {
   const count = changedInputs.length
-  const summary = count > 0 ? `${count} changed since` : omissions.length > 0 ? 'unknown' : 'unchanged'
+  const unchanged = caveats.length > 0 ? 'unchanged, as far as is known' : 'unchanged'
+  const summary = count > 0 ? `${count} changed since` : omissions.length > 0 ? 'unknown' : unchanged
   const shown = changedInputs
     .slice(0, NAMES_SHOWN_MAX)
     .map((one) => fileLines(one)[0] + (one.writtenBy ? `, by job ${shortId(one.writtenBy)}` : ''))
   const more = count > shown.length ? [`  and ${count - shown.length} more; see \`roost diff ${shortId(job)}\``] : []
-  return ['inputs'.padEnd(LABEL_CHARS) + summary, ...shown, ...more]
+  const unchecked = caveats.slice(0, NAMES_SHOWN_MAX).map((text) => `  not compared: ${printableLine(text)}`)
+  return ['inputs'.padEnd(LABEL_CHARS) + summary, ...shown, ...more, ...unchecked]
 }
 
 /** Prints the JSON document, or throws it with the error if the answer is incomplete. */

@@ -5,11 +5,12 @@ import { sha256Of } from '../../data/folders/index.ts'
 import { submittedIdOf } from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
 import { loadFolder, shortId } from '../../client/index.ts'
-import { loadPlan } from '../launch/index.ts'
+import { sourcesOf } from '../job-sources.ts'
 import { loadResultFiles } from '../results/index.ts'
 import { changeOf, changesOf, type FileVersion, type FileVersions, type Pair } from './file-versions.ts'
 import { FolderFiles } from './folder-files.ts'
-import { inputsOf, ITEMS_NAME, resultsOf, stdoutOf } from './run-files.ts'
+import { pairInputs } from './input-pairs.ts'
+import { inputsOf, resultsOf, stdoutOf } from './run-files.ts'
 import { checkoutSettings, ownRun, scriptTextOf, settingChanges, settingsOf, variablesOf } from './settings.ts'
 import type { Comparison } from '../../service/index.ts'
 
@@ -77,10 +78,16 @@ export async function compareWithFolder(
   const results: Pair[] = []
   for (const [path, from] of left ?? []) results.push({ name: path, from, to: await folder.versionOf(path, from) })
   const asLeft = new Set(results.flatMap(({ name: path, from, to }) => (changeOf(from, to) ? [] : path)))
-  const inputs = (await inputPairs(got ?? new Map(), folder)).filter(({ name: path }) => !asLeft.has(path))
-  for (const path of got && isProject ? await folder.listSent() : [])
-    if (!got!.has(path) && !left?.has(path))
-      inputs.push({ name: path, from: undefined, to: await folder.versionOf(path, undefined) })
+  const paired =
+    got &&
+    (await pairInputs(context, { id: job.id, job, got }, folder, omissions).catch(omit(omissions, 'inputs', job.id)))
+  const inputs: Pair[] = []
+  for (const pair of paired?.pairs ?? []) {
+    const { name: path, from, to } = pair
+    if (!changeOf(from, to) || asLeft.has(path) || (!from && left?.has(path))) continue
+    // A fetch also updates the copies of a result in its item's directory.
+    if (left?.has(path) || (await folder.writerOf(path)) !== submittedIdOf(job.id)) inputs.push(pair)
+  }
   return {
     from: { id: job.id },
     to: { directory },
@@ -92,14 +99,6 @@ export async function compareWithFolder(
   }
 }
 
-/** Pairs each of a run's inputs with the file that has its name now. */
-export async function inputPairs(inputs: FileVersions, folder: FolderFiles): Promise<Pair[]> {
-  const pairs: Pair[] = []
-  for (const [name, from] of inputs)
-    if (name !== ITEMS_NAME) pairs.push({ name, from, to: await folder.versionOf(name, from) })
-  return pairs
-}
-
 /** Like `localFolderOf`, for a job's name. */
 export async function findFolder(context: CommandContext, name: string): Promise<string | undefined> {
   return localFolderOf(context, await ownRun(context, name))
@@ -109,9 +108,7 @@ export async function findFolder(context: CommandContext, name: string): Promise
 export async function localFolderOf(context: CommandContext, job: Job): Promise<string | undefined> {
   const { findPlan, localFolderOf: folderOfPlan } = await loadResultFiles()
   const plan = await findPlan(context, job.id)
-  return plan.folder
-    ? folderOfPlan(context, plan)
-    : (await loadPlan()).recipeOf(context, submittedIdOf(job.id))?.directory
+  return plan.folder ? folderOfPlan(context, plan) : sourcesOf(context, job.id)?.directory
 }
 
 /** Returns a handler that notes why a part of a job cannot be compared. */

@@ -1,18 +1,26 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { asRoostError, RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import { diskError } from '../../data/disk/index.ts'
-import { isAsFetched } from '../../data/merge/index.ts'
+import { diskError, isWithin } from '../../data/disk/index.ts'
 import { Destination, Journal, type Fetch } from '../../data/results/index.ts'
-import { commandText, parseUnitId, submittedIdOf } from '../../protocol/index.ts'
+import {
+  cellsOf,
+  commandForItem,
+  commandForRow,
+  commandText,
+  parseElementId,
+  parseUnitId,
+  submittedIdOf,
+} from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
-import { shortId } from '../../client/index.ts'
+import { fetchItems, itemLabels, shortId } from '../../client/index.ts'
 import { loadPlan } from '../launch/index.ts'
 import { partialRerunsOf, runsCompletedBy } from '../runs.ts'
-import { inputPairs, localFolderOf, omit } from './compare.ts'
-import { changesOf, type FileVersions } from './file-versions.ts'
+import { localFolderOf, omit } from './compare.ts'
+import { changesOf, type FileVersions, type Pair } from './file-versions.ts'
 import { FolderFiles } from './folder-files.ts'
-import { inputsOf, snapshotOf } from './run-files.ts'
+import { pairInputs, type InputPairs } from './input-pairs.ts'
+import { inputsOf, ITEMS_NAME, snapshotOf } from './run-files.ts'
 import { machinesOf, ownRun } from './settings.ts'
 import type { FileOrigin } from '../../service/index.ts'
 
@@ -28,13 +36,15 @@ export async function traceFile(context: CommandContext, file: string): Promise<
     return undefined
   })
   const directory = resolve((job && (await localFolderOf(context, job))) ?? latest.directory)
-  const inputs = await (job ? inputsOf(context, job) : rememberedInputs(context, latest)).catch(
-    omit(omissions, 'inputs', id),
-  )
+  const folder = new FolderFiles(context.stateDir, directory, context.signal)
+  const paired = await (job ? inputsOf(context, job) : rememberedInputs(context, latest))
+    .then((got) => pairInputs(context, { id, job, got }, folder, omissions))
+    .catch(omit(omissions, 'inputs', id))
   const { stage, mounts } = job?.description ?? {}
   if (stage?.from?.length || mounts?.length)
     omissions.push(`job ${shortId(id)} also read from volumes, URLs or other jobs, which are not compared`)
-  const changedInputs = inputs ? await changedSince(context, id, inputs, directory) : []
+  const changedInputs = paired ? await changedSince(context, id, paired, folder) : []
+  const caveats = paired ? caveatsOf(job, paired) : []
   const isStale = isEdited || latest.record.isProvisional === true || changedInputs.length > 0
   return {
     path,
@@ -46,8 +56,9 @@ export async function traceFile(context: CommandContext, file: string): Promise<
     isEdited,
     isUnfinished: latest.record.isProvisional === true,
     changedInputs,
-    isCurrent: isStale || omissions.length === 0 ? !isStale : undefined,
+    isCurrent: isStale || omissions.length + caveats.length === 0 ? !isStale : undefined,
     earlier: earlier.map((one) => ({ job: writerOf(one), fetchedAtMs: one.record.atMs })),
+    caveats,
     omissions,
   }
 }
@@ -89,30 +100,59 @@ function writerOf({ record: { job, unit = '' } }: Fetch): string {
   return parseUnitId(unit)?.jobId ?? job
 }
 
-/** Lists the inputs that differ now, unless they are as the job itself left them. */
+/** Lists the inputs that differ now, unless they are as the job itself left them. Later results count only in a named input. */
 async function changedSince(
   context: CommandContext,
   id: string,
-  inputs: FileVersions,
-  directory: string,
+  { pairs, named }: InputPairs,
+  folder: FolderFiles,
 ): Promise<FileOrigin['changedInputs']> {
-  const folder = new FolderFiles(context.stateDir, directory, context.signal)
   const whole = submittedIdOf(id)
   const runs = new Set([...runsCompletedBy(context, whole), whole, ...partialRerunsOf(context, whole)])
-  const files = Destination.forReading(directory)
+  const files = Destination.forReading(folder.directory)
   const changed: FileOrigin['changedInputs'] = []
-  for (const change of await changesOf(await inputPairs(inputs, folder))) {
-    const record = folder.journal.recordOf(change.name)
-    const writer = record && (await isAsFetched(files, record, change.name)) ? submittedIdOf(record.job) : undefined
+  const isOtherResult = ({ name, from }: Pair): boolean => {
+    const stats = from || named.some((input) => isWithin(name, input)) ? undefined : files.statsOf(name)
+    return (
+      stats !== undefined && (folder.journal.recordOf(name) !== undefined || folder.journal.recognises(name, stats))
+    )
+  }
+  for (const change of await changesOf(pairs.filter((pair) => pair.name !== ITEMS_NAME && !isOtherResult(pair)))) {
+    const writer = await folder.writerOf(change.name)
     if (writer === undefined || !runs.has(writer)) changed.push({ ...change, writtenBy: writer })
   }
   return changed
 }
 
+/** Names what a job may have read beside the files that were compared. */
+function caveatsOf(job: Job | undefined, { pairs, outwardLinks }: InputPairs): string[] {
+  if (!job) return ['anything but its folder, because the grid no longer has the job']
+  return [
+    ...(pairs.length === 0 ? ['whatever it read on its machine, because it was sent no files'] : []),
+    ...outwardLinks.map((link) => `the target of the link ${link}`),
+    ...(job.description!.envFrom ? ['its environment'] : []),
+  ]
+}
+
 async function describe(context: CommandContext, job: Job): Promise<Partial<FileOrigin>> {
   const { status, branch, commit, endedAtMs } = job
   const machines = await machinesOf(context, job)
-  return { command: commandText(job.description!.run), status, branch, commit, machines, endedAtMs }
+  return { ...(await commandOf(context, job)), status, branch, commit, machines, endedAtMs }
+}
+
+/** Returns a job's command, with an element's item filled in. */
+async function commandOf(context: CommandContext, job: Job): Promise<Pick<FileOrigin, 'command' | 'item'>> {
+  const { run, each } = job.description!
+  const index = parseElementId(job.id)?.element ?? 0
+  // The command is still of use if the list of items has expired.
+  const items = each && (await fetchItems(context, { id: submittedIdOf(job.id), job }).catch(() => undefined))
+  const item = items?.[index - 1]
+  if (!each || item === undefined) return { command: commandText(run) }
+  const { columns, argumentsCount } = each
+  const filled = columns
+    ? commandForRow(run, { columns, cells: cellsOf(item, columns), index }, argumentsCount)
+    : commandForItem(run, { item, index }, argumentsCount)
+  return { command: commandText(filled.run), item: itemLabels([item], each)[0] }
 }
 
 async function rememberedRun(context: CommandContext, id: string): Promise<Partial<FileOrigin>> {

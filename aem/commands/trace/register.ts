@@ -10,7 +10,7 @@ export function registerTrace(program: Command, context: CommandContext): void {
     .description('show how two runs differ, or a run and your folder')
     .addHelpText('after', examples('diff 4f2kq7 @last', 'diff @last --patch'))
     .argument('<job>', JOB)
-    .argument('[other]', 'a second job (default: the folder that the first was sent from)')
+    .argument('[other-job]', 'a second job (default: the folder that the first was sent from)')
     .option('-p, --patch', 'also show the changed lines of text files')
     .option('--exit-code', 'exit with 1 if anything differs')
     .action(async (job: string, other: string | undefined, options: DiffOptions) =>

@@ -52,6 +52,7 @@ export const fileOriginSchema = z
     path: text,
     job: text.openapi({ description: 'The job or array element that wrote the file.' }),
     command: text.optional(),
+    item: text.optional().openapi({ description: 'The item of an element of a sweep.' }),
     status: text.optional().openapi({ description: 'Absent if the grid no longer has the job.' }),
     machines: z.array(text).optional(),
     endedAtMs: z.number().optional(),
@@ -70,6 +71,7 @@ export const fileOriginSchema = z
     earlier: z
       .array(z.object({ job: text, fetchedAtMs: z.number() }))
       .openapi({ description: 'Other jobs whose results have had this name, newest first.' }),
+    caveats: z.array(text).openapi({ description: 'What the job may have read, and cannot be compared.' }),
     omissions,
   })
   .openapi('FileOrigin')
