@@ -1,14 +1,22 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { asRoostError } from '../../overlay/index.ts'
+import { asRoostError, shellWord } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isWithin } from '../data/disk/index.ts'
 import { wasSentFrom } from '../data/results/index.ts'
-import { commandText, hasUnfetchedResults, isLauncher } from '../protocol/index.ts'
+import { commandText, hasUnfetchedResults, isLauncher, type JobDescription } from '../protocol/index.ts'
 import type { JobList, JobSummary } from '../service/index.ts'
-import { forEachUntilFailure, JOBS_COUNT_MAX, requestJson, REQUESTS_AT_ONCE, signedJob } from '../client/index.ts'
+import {
+  forEachUntilFailure,
+  itemFileOf,
+  JOBS_COUNT_MAX,
+  requestJson,
+  REQUESTS_AT_ONCE,
+  signedJob,
+} from '../client/index.ts'
 import { readHistory, writeHistory } from './history.ts'
 import { userIdOf } from './job-filters.ts'
+import type { JobOptions } from './job-options.ts'
 
 /** Tells the user's runs apart: by what each ran, and by the project that it came from. */
 
@@ -80,14 +88,32 @@ export async function describeRuns(
   await forEachUntilFailure(jobs, REQUESTS_AT_ONCE, async ({ id, name }) => {
     const { description, sealed, branch } = (await signedJob(hurried, id).catch(() => undefined)) ?? {}
     if (!description || sealed !== undefined) return
-    const command = commandText(description.run)
-    const directory = description.stage.directory
+    const { run, each, stage } = description
+    const variables = variablesOf(context, id, description)
     known.set(id, {
-      command: isLauncher(description.run) ? command.replace('(script)', () => name) : command,
-      directory,
+      command: isLauncher(run) ? commandText(run).replace('(script)', () => name) : commandText(run),
+      ...(variables.length > 0 && { variables }),
+      each: itemFileOf(each) ?? each?.files?.join(' '),
+      directory: stage.directory,
       branch,
     })
   })
+}
+
+/** Lists the variables that the user has set for a job, as a shell would take them. */
+function variablesOf(context: CommandContext, id: string, { run, env, interactive }: JobDescription): string[] {
+  // A script's variables include those of the shell that submitted it.
+  const flags = isLauncher(run)
+    ? ((readHistory(context, id) as { options: JobOptions } | undefined)?.options.env ?? [])
+    : undefined
+  const isChosen = (name: string): boolean =>
+    flags?.some((flag) => flag.split('=')[0] === name) ?? !(interactive && name === 'TERM')
+  return Object.entries(env).flatMap(([name, value]) => (isChosen(name) ? `${name}=${shellWord(value)}` : []))
+}
+
+/** Describes a run in one line: `SEED=2 ./fit '{}' (each data/*.csv)`. */
+export function runText({ command, variables = [], each }: NonNullable<JobSummary['run']>): string {
+  return [...variables, command, ...(each ? [`(each ${each})`] : [])].join(' ')
 }
 
 /** Returns the user's member id, or undefined if nobody is logged in. */
@@ -98,10 +124,14 @@ export function ownIdOf(context: CommandContext): Promise<string | undefined> {
   })
 }
 
-/** Returns the project that the current directory is in: the nearest Git work tree, or else the nearest folder that was sent with a job. */
-export function currentProject({ stateDir }: Pick<CommandContext, 'stateDir'>): string | undefined {
+export function currentProject(context: Pick<CommandContext, 'stateDir'>): string | undefined {
+  return projectOf(context, '.')
+}
+
+/** Returns the project that a directory is in: the nearest Git work tree, or else the nearest folder that was sent with a job. */
+export function projectOf({ stateDir }: Pick<CommandContext, 'stateDir'>, directory: string): string | undefined {
   const above: string[] = []
-  for (let path = realOrSame('.'); path !== dirname(path); path = dirname(path)) above.push(path)
+  for (let path = realOrSame(directory); path !== dirname(path); path = dirname(path)) above.push(path)
   return above.find((path) => existsSync(join(path, '.git'))) ?? above.find((path) => wasSentFrom(stateDir, path))
 }
 

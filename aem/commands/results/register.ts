@@ -43,7 +43,7 @@ export function registerResults(program: Command, context: CommandContext): void
     )
     .argument('[job]', JOB)
     .argument(
-      '[names...]',
+      '[jobs-or-paths...]',
       'more jobs, then files, directories or patterns (default: all changes to a folder, or else `stage.out`)',
     )
     .option('-f, --follow', "stream the job's output until it ends, then fetch, and exit with its status")

@@ -12,9 +12,9 @@ import {
   loadNames,
   type Names,
 } from '../../client/index.ts'
-import { inLocalTime, durationFlagMs, agoText, durationText, loadGrids } from '../../../lib/terminal/index.ts'
+import { inLocalTime, durationFlagMs, agoText, durationText, fitTable, loadGrids } from '../../../lib/terminal/index.ts'
 import { jobQueryOf, type JobFilters } from '../job-filters.ts'
-import { currentProject, isOfProject, withRuns, type Runs } from '../own-runs.ts'
+import { currentProject, isOfProject, runText, withRuns, type Runs } from '../own-runs.ts'
 import { expiryNotice, fetchText } from './result-status.ts'
 import { Screen } from './screen.ts'
 import { forViewing } from '../arguments.ts'
@@ -27,7 +27,11 @@ export interface ListOptions extends JobFilters {
 
 /** The default interval of `--watch`. Each refresh queries every node that has jobs. */
 const WATCH_MS = 2_000
-const COMMAND_CHARS_MAX = 60
+/** How the table gives way on a narrow terminal. */
+const FITTING = {
+  elastic: { command: 28, reason: 24 },
+  optional: ['name', 'units', 'parent', 'queue', 'exit', 'user', 'branch', 'node', 'submitted', 'folder', 'start'],
+}
 
 /** `roost ps`: lists the jobs of all reachable nodes, newest first. */
 export async function list(context: CommandContext, options: ListOptions): Promise<void> {
@@ -91,52 +95,50 @@ function show(context: CommandContext, listed: readonly JobSummary[], names: Nam
   const project = listed.some(({ run }) => run?.directory) ? currentProject(context) : undefined
   const rankOf = ({ run }: JobSummary): number => Number(project === undefined || !isOfProject(run?.directory, project))
   const jobs = listed.toSorted((one, other) => rankOf(one) - rankOf(other))
-  context.output.table(
-    jobs.map((job) => ({
-      id: shortId(job.id),
-      name: job.name,
-      state: job.status,
-      queue: job.queue ?? '',
-      units: job.unitsCount,
-      exit: job.exitCode ?? '',
-      submitted: agoText(job.submittedAtMs),
-      node: nodeText(job, names),
-      start: startText(job),
-      user: names.members.short(job.owner),
-      results: fetchText(job),
-      folder: basename(job.run?.directory ?? ''),
-      branch: job.run?.branch ?? '',
-      command: commandOf(job),
-      parent: job.parent ? shortId(job.parent) : '',
-      reason: inLocalTime(reasonText(job)),
-    })),
-    [
-      'id',
-      'name',
-      ...(jobs.some(({ queue }) => queue) ? ['queue'] : []),
-      'state',
-      'units',
-      'exit',
-      'submitted',
-      ...(jobs.some(({ estimate }) => estimate) ? ['start'] : []),
-      ...(names.members.count > 1 ? ['user'] : []),
-      ...(jobs.some(({ parent }) => parent) ? ['parent'] : []),
-      'node',
-      ...(jobs.some(fetchText) ? ['results'] : []),
-      ...(jobs.some(({ run }) => run?.directory) ? ['folder'] : []),
-      ...(jobs.some(({ run }) => run?.branch) ? ['branch'] : []),
-      ...(jobs.some(({ run }) => run) ? ['command'] : []),
-      'reason',
-    ],
-  )
-}
-
-/** Shortens a command in the middle, because runs often differ in their last arguments. */
-function commandOf({ run }: JobSummary): string {
-  const chars = Array.from(run?.command.replaceAll(/\s+/g, ' ') ?? '')
-  if (chars.length <= COMMAND_CHARS_MAX) return chars.join('')
-  const startCount = COMMAND_CHARS_MAX / 3
-  return `${chars.slice(0, startCount).join('')}...${chars.slice(startCount + 3 - COMMAND_CHARS_MAX).join('')}`
+  const width = process.stdout.isTTY ? process.stdout.columns : 0
+  const rows = jobs.map((job) => ({
+    id: shortId(job.id),
+    name: job.name,
+    state: job.status,
+    queue: job.queue ?? '',
+    units: job.unitsCount,
+    exit: job.exitCode ?? '',
+    submitted: agoText(job.submittedAtMs),
+    node: nodeText(job, names),
+    start: startText(job),
+    user: names.members.short(job.owner),
+    results: fetchText(job),
+    folder: basename(job.run?.directory ?? ''),
+    branch: job.run?.branch ?? '',
+    command: job.run ? runText(job.run) : width ? job.name : '',
+    parent: job.parent ? shortId(job.parent) : '',
+    reason: width && job.state === 'done' && !job.expiresAtMs ? '' : inLocalTime(reasonText(job)),
+  }))
+  const columns = [
+    'id',
+    'name',
+    ...(jobs.some(({ queue }) => queue) ? ['queue'] : []),
+    'state',
+    'units',
+    'exit',
+    'submitted',
+    ...(jobs.some(({ estimate }) => estimate) ? ['start'] : []),
+    ...(names.members.count > 1 ? ['user'] : []),
+    ...(jobs.some(({ parent }) => parent) ? ['parent'] : []),
+    'node',
+    ...(jobs.some(fetchText) ? ['results'] : []),
+    ...(jobs.some(({ run }) => run?.directory) ? ['folder'] : []),
+    ...(jobs.some(({ run }) => run?.branch) ? ['branch'] : []),
+    ...(jobs.some(({ run }) => run) ? ['command'] : []),
+    ...(rows.some(({ reason }) => reason) || !width ? ['reason'] : []),
+  ]
+  if (!width) return context.output.table(rows, columns)
+  // Without commands, only the name tells what a job is.
+  const optional = FITTING.optional.filter((column) => column !== 'name' || columns.includes('command'))
+  const fitted = fitTable(rows, columns, { ...FITTING, optional, width })
+  context.output.table(fitted.rows, fitted.columns)
+  const note = 'some columns do not fit this terminal; `roost ps | cat` prints all'
+  if (fitted.columns.length < columns.length) context.output.progress(note, undefined, note)
 }
 
 function nodeText({ placedOn, startedAtMs }: JobSummary, names: Names): string {

@@ -111,7 +111,7 @@ function choicesIn(description: string): string[] | undefined {
 }
 
 function sourceFor(placeholder: string, slot: Argument | Option): Source | undefined {
-  if (/^jobs?$/.test(placeholder)) return jobs
+  if (/(^|-)jobs?(-|$)/.test(placeholder)) return jobs
   if (/^(node|machine)s?$/.test(placeholder)) return machines
   if (/^volumes?$/.test(placeholder)) return volumes
   if (slot.name() === 'context')

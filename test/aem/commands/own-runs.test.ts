@@ -21,7 +21,7 @@ test("asks for a job's description until it has it, and again for another name o
       async fetch() {
         asked.push(`${owner} ${name}`)
         if (!isUp) throw new RoostError('CONNECTION_LOST', 'the controller is off')
-        return Response.json({ description: { run: 'make', stage: {} } })
+        return Response.json({ description: { run: 'make', stage: {}, env: {} } })
       },
     } as unknown as CommandContext
     const list = { jobs: [{ id: 'a'.repeat(26), owner, name }] } as unknown as JobList

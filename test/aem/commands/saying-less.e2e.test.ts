@@ -113,9 +113,13 @@ test('find names a machine that misses one condition', async () => {
 test('completion knows job ids, states, machines and volumes', async () => {
   const completed = async (...words: string[]): Promise<string[]> =>
     (await m1.json('completion', 'bash', '--', ...words)).candidates.map(({ word }: { word: string }) => word)
-  const { id } = await m1.json('run', '--', 'true')
+  const { id } = await m1.json('run', '--', 'true', '1')
   await m1.json('fs', 'create', 'home')
   expect(await completed('logs', id.slice(0, 6))).toEqual([id.slice(0, 10)])
+  for (const command of ['diff', 'get'])
+    expect((await m1.json('completion', 'bash', '--', command, '@last', id.slice(0, 6))).candidates).toEqual([
+      { word: id.slice(0, 10), about: 'true 1, done' },
+    ])
   expect((await completed('ps', '--node', '')).sort()).toEqual(['m1', 'm2'])
   expect(await completed('ps', '--state', '')).toEqual(JOB_STATES)
   expect(await completed('ps', '--state', 'queued,ru')).toEqual(['queued,running'])

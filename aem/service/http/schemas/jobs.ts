@@ -229,7 +229,13 @@ const jobSummarySchema = z
     estimate: estimateSchema.optional(),
     results,
     run: z
-      .object({ command: z.string(), directory: z.string().optional(), branch: z.string().optional() })
+      .object({
+        command: z.string(),
+        variables: z.array(z.string()).optional().openapi({ description: 'Each as `NAME=VALUE`, quoted for a shell.' }),
+        each: z.string().optional().openapi({ description: "A sweep's patterns, or its file of items." }),
+        directory: z.string().optional(),
+        branch: z.string().optional(),
+      })
       .optional()
       .openapi({
         description: 'With `runs` in `GET /v1/jobs`, for your own newest jobs: what each ran, and from where.',
