@@ -77,7 +77,7 @@ export async function runInForeground(context: CommandContext, plan: Plan, optio
     })
   const { state, exitCode, reason, readError } = ended
   if (state !== 'done') context.output.setQuiet?.(false)
-  warnOfLikelyCauses(context, id, state)
+  warnOfLikelyCauses(context, id, state, { exitCode, errors: errors.text })
   const [back] = await Promise.all([stage.here && bringBack(context, id), array && awaitBackups(context, id)])
   context.output.document({
     id,

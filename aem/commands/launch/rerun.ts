@@ -22,6 +22,7 @@ import {
   itemFileOf,
   itemLabels,
   listItems,
+  loadFolder,
   shortId,
   UNLISTED_ITEM,
   type ItemList,
@@ -126,6 +127,7 @@ export async function planRerun(
   const base = recipe
     ? await planFromFiles(context, past, { ...recipe, options: combined(recipe.options, overrides) }, items, !detach)
     : await planFromGrid(context, deps ? withoutStaleResults(context, stored) : stored, overrides)
+  if (recipe && elements) await warnAboutBranch(context, recipe, [past, ...part.runs])
   const { array, wholeArray = array } = readDescription(base.raw)
   if (elements && !wholeArray)
     throw new RoostError('CONFLICT', 'the job file no longer describes an array', {
@@ -290,6 +292,23 @@ async function planFromGrid(context: CommandContext, past: PastJob, overrides: J
     items: items && itemLabels(items, past.description.each),
     recipe: recipeOf(context, past.id),
   }
+}
+
+/** Warns if some elements are repeated on another Git branch than the one that the others' results come from. */
+async function warnAboutBranch(
+  { output }: CommandContext,
+  { directory }: Recipe,
+  runs: readonly PastJob[],
+): Promise<void> {
+  const onBranches = runs.filter(({ job }) => job.branch !== undefined)
+  if (onBranches.length === 0) return
+  const { branch, commit } = await (await loadFolder()).checkoutOf(directory)
+  const other = onBranches.find(({ job }) => job.branch !== branch)
+  if (other && commit !== undefined)
+    output.progress(
+      `the results will mix two branches: job ${shortId(other.id)} ran on ${other.job.branch}, and the folder is on ${branch ?? 'none'}; to avoid that, rerun the whole job`,
+      'warning',
+    )
 }
 
 /** Warns if the first run may already have created the directory that receives the outputs. */

@@ -6,9 +6,8 @@ import { shellWord } from '../../../overlay/index.ts'
 import { isWithin } from '../../data/disk/index.ts'
 import { isSystemDirectory, type JobEvent } from '../../protocol/index.ts'
 import { jobEvents, nodesText } from '../../client/index.ts'
+import { EXIT_NOT_FOUND } from './likely-causes.ts'
 
-/** The status with which shells and roost's launcher report a program that they cannot find. */
-const EXIT_NOT_FOUND = 127
 const PATHS_SHOWN_MAX = 3
 /** How C, Python, R, Java and the shells report a missing file. */
 const NO_SUCH_FILE = /no such file|not found|does not exist|cannot open|can't open/i

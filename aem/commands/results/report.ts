@@ -126,7 +126,9 @@ export class FetchReport {
     for (const name of removed) this.#removed.add(name)
     const reasonOf = (name: string): string =>
       folder.outdated.has(name) ? 'only an earlier run wrote' : 'the job deleted'
-    for (const [reason, names] of Map.groupBy(removed, reasonOf))
+    const { moved = [], gone = [] } = Object.groupBy(removed, (name) => (folder.moved.has(name) ? 'moved' : 'gone'))
+    if (moved.length > 0) this.#output.progress(`moved into the directory of its item: ${someOf(moved.sort())}`)
+    for (const [reason, names] of Map.groupBy(gone, reasonOf))
       this.#output.progress(`removed what ${reason}: ${someOf(names.sort())}`)
     for (const name of displaced) this.#displaced.push({ name, path: join(displacedTo, name) })
     if (displaced.length > 0)

@@ -75,6 +75,8 @@ export class UserFolder implements Tree {
   readonly updated: string[] = []
   /** The results of earlier runs that a successful rerun started without. */
   readonly outdated = new Set<string>()
+  /** The results that were fetched under their own names, and now belong in their items' directories. */
+  readonly moved = new Set<string>()
   readonly #journal: Journal
   readonly #job: FetchedJob
   readonly #entries: readonly ListedEntry[]
@@ -261,6 +263,7 @@ export class UserFolder implements Tree {
     const moved = (isByItem ? this.#journal.fileRecords() : []).filter(
       (known) => known.isGenerated && !known.writtenAs && this.#isOwn(known) && isByItem!(known.name),
     )
+    for (const { name } of moved) this.moved.add(name)
     for (const known of [...this.#provisionalRecords(), ...undone, ...moved]) {
       const name = known.name.replace(/\/$/, '')
       if (known.wasInput || this.#entryAt(name) || caches.some(({ entry }) => isWithin(name, entry.name))) continue

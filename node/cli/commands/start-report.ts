@@ -27,7 +27,7 @@ interface Start {
 export async function reportStart(
   { host, globals, output, signal }: Session,
   { pid, status, wasRunning = false }: StartedDaemon,
-  { hasJoined, hadGrid }: Omit<Start, 'wasRunning'>,
+  { hasJoined, hadGrid, hasBootError }: Omit<Start, 'wasRunning'> & { readonly hasBootError?: boolean },
 ): Promise<void> {
   const { dataDir } = status
   const fetch = socketFetch(join(dataDir, SOCKET_NAME), { signal, unreachableHint: `see ${join(dataDir, LOG_NAME)}` })
@@ -65,7 +65,8 @@ export async function reportStart(
     warnings,
   })
   output.line(headline(status, boot, { hasJoined, hadGrid, wasRunning }))
-  if (boot.startsAt !== 'boot') output.line(bootText(boot))
+  // The caller's error gives the reason.
+  if (boot.startsAt !== 'boot' && !hasBootError) output.line(bootText(boot))
   if (status.isClient) output.line('it is a client, which lends nothing')
   else if (status.grid.isRevoked) output.line('it lends nothing')
   else if (lending) output.line(`it lends ${describeOffer(lending)}; change that with \`roost node offer\``)

@@ -171,7 +171,7 @@ export async function ensureRunning(session: Session, settings: Settings, flags:
   await reportStart(
     session,
     { ...daemon, pid: status.pid, status },
-    { hasJoined: 'join' in flags && !wasJoined, hadGrid },
+    { hasJoined: 'join' in flags && !wasJoined, hadGrid, hasBootError: failure !== undefined },
   )
   if (failure) throw failure
 }

@@ -44,6 +44,7 @@ describe.skipIf(whyUnavailable(['unshare']))('--boot without systemd', () => {
     here.env['PATH'] = tools
     expect(await here.run('up', '--boot')).toMatchObject({
       status: 1,
+      stdout: expect.not.stringContaining('neither systemd nor cron'),
       stderr: expect.stringContaining('will not start at boot: neither systemd nor cron is running'),
     })
     expect((await here.run('down')).status).toBe(0)
