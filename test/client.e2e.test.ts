@@ -141,6 +141,7 @@ test('fetches what is unfetched, compares runs, and traces a file', async () => 
   await first.download()
   expect(await unfetchedIds()).not.toContain(first.id)
   expect((await client.listJobs({ all: true, runs: true })).jobs[0]?.run?.command).toBe('cp input copy')
+  expect((await client.job('@last')).id).toBe(first.id)
   writeFileSync(`${directory}/input`, 'b\n')
   const changed = { name: 'input', change: 'changed' }
   expect(await client.origin(`${directory}/copy`)).toMatchObject({

@@ -3,6 +3,7 @@ import { describeRoutes } from '../../../lib/http/routes/index.ts'
 import type { PlainBindings, PlainRoutes } from '../../../overlay/contract/index.ts'
 import { LOCAL, RoostError, type TokenScope } from '../../../overlay/index.ts'
 import { jobParamsSchema } from '../../service/http/index.ts'
+import { withLastJob } from './last-job.ts'
 import { parseSpelledJson } from './spelled-json.ts'
 
 interface Route<Query, Body> {
@@ -64,12 +65,15 @@ export class PlainRouter implements PlainRoutes {
       // Nothing would read or close the body of a stream.
       if (req.method === 'HEAD' && type !== 'application/json')
         return new Response(null, { status: 405, headers: { allow: 'GET' } })
+      const [id, text] = [req.param('id') ?? '', body ? await req.text() : '']
+      const namesLast = id.startsWith('@last') || text.includes('"@last')
       const result = await handle({
         ...env,
-        id: req.param('id') ?? '',
+        client: namesLast ? await withLastJob(env.client) : env.client,
+        id,
         path: req.param('path') ?? '',
         query: validated('query', query, req.query()),
-        body: validated('body', body, body && parseJson(await req.text(), textPaths)),
+        body: validated('body', body, body && parseJson(text, textPaths)),
         request: req.raw,
       })
       return result instanceof Response ? result : Response.json(result)

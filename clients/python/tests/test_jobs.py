@@ -27,6 +27,7 @@ def test_runs_a_job_and_reads_its_output_and_files(grid, tmp_path):
     )
     assert "".join(job.follow("stdout")) == "é x 3\n"
     assert job.wait().exit_code == 0
+    assert grid.job("@last").id == job.id
     assert grid.job(job.id[:12]).logs("stderr") == "warned\n"
     assert [(file.name, file.size) for file in job.files()] == [("d/a b#?.bin", 2)]
     assert job.read("d/a b#?.bin") == b"\0\xff"

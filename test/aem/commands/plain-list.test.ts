@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
+import { jobName } from '../../../aem/client/index.ts'
 import { plainRoutes } from '../../../aem/commands/v1/index.ts'
+import { withLastJob } from '../../../aem/commands/v1/last-job.ts'
 import type { JobList } from '../../../aem/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
@@ -32,4 +34,19 @@ test('a `limit` or `user` is kept to, and a caller who is not logged in gets the
   expect((await list('?user=other')).jobs).toEqual(JOBS.slice(1, 1_001))
   const refuse = (): Promise<never> => Promise.reject(new RoostError('NOT_MEMBER', 'no member is logged in'))
   expect((await list('', refuse)).jobs).toEqual(JOBS.slice(0, 1_000))
+})
+
+test("`@last` is the caller's newest job from this machine", async () => {
+  const jobs = [
+    { id: 'elsewhere', controller: 'far' },
+    { id: 'child', controller: 'here', parent: 'own' },
+    { id: 'own', controller: 'here' },
+    { id: 'older', controller: 'here' },
+  ]
+  const client = {
+    fetch: async () => Response.json({ jobs }),
+    sign: async () => ({ signer: 'me' }),
+    node: async () => 'here',
+  }
+  expect(jobName(await withLastJob(client as never), '@last_7')).toBe('own_7')
 })
