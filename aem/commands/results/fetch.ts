@@ -24,13 +24,14 @@ import type { ResultPlan } from '../../service/index.ts'
 import { findJob, shortId } from '../../client/index.ts'
 import { learnRerunsOf } from '../grid-runs.ts'
 import { partialRerunsOf, rerunsOf, runsCompletedBy } from '../runs.ts'
+import { withItemCopies } from './item-copies.ts'
 import { arrangeByItem, listAppended, notesOn, runsToRearrange } from './item-results.ts'
 import { findPlan, unitDirectory } from './plan.ts'
 import { currentResultsOf, warnOfOldFiles, type CurrentResults } from './repeated-elements.ts'
 import { FetchReport, filesText } from './report.ts'
 import { folderPath, isSubmitDirectory, requireSameBranch, uploadFor } from './submit-directory.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
-import { reportFetched, resultSource } from './source.ts'
+import { reportFetched, reportIfAllFetched, resultSource } from './source.ts'
 import { staleItemsError } from './stale-items.ts'
 
 interface FetchOptions extends Partial<Pick<CurrentResults, 'repeatedElements'>> {
@@ -81,7 +82,7 @@ export async function bringBack(
     if (plan.isArray && plan.after?.length) report.fail(await staleItemsError(context, plan.id))
     if (checksOutput) await warnOfScriptErrors(context, plan)
     report.throwIfIncomplete()
-    if (!folder && outputs.length > 0) await reportFetched(context, plan)
+    if (!folder && outputs.length > 0) await reportIfAllFetched(context, plan, { outputs })
     return { isComplete: true, report: report.toJSON() }
   } catch (thrown) {
     const { code, message, hint } = asRoostError(thrown)
@@ -143,8 +144,10 @@ export async function fetchResults(
   const unlisted: RoostError[] = []
   const arranging = { to, selection, onUnlisted: (error: RoostError): void => void unlisted.push(error) }
   const byItem = isMerged && !options.source ? await arrangeByItem(context, plan, written, arranging) : undefined
-  const { listing = written, source = given, layout } = byItem ?? {}
   const journal = new Journal(context.stateDir, to)
+  const arranged = byItem ?? { listing: written, source: given }
+  const { listing, source } = options.source ? arranged : await withItemCopies(context, plan, journal, arranged)
+  const layout = byItem?.layout
   for (const note of byItem ? notesOn(byItem, journal) : []) context.output.progress(note, 'warning')
   const displacedFiles = new DisplacedFiles(context.stateDir)
   displacedFiles.expire()

@@ -2,9 +2,10 @@ import { join } from 'node:path'
 import { asRoostError, RoostError, type Plain } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { inLocalTime } from '../../../lib/terminal/index.ts'
-import type { Job } from '../../service/index.ts'
+import type { Job, ResultPlan } from '../../service/index.ts'
 import { findJob, jobEnd, requireCoverage, shortId } from '../../client/index.ts'
-import { currentProject, isOfProject, listUnfetched } from '../own-runs.ts'
+import { sourcesOf } from '../job-sources.ts'
+import { currentProject, isOfProject, listUnfetched, projectOf } from '../own-runs.ts'
 import { get, type GetOptions } from './get.ts'
 import { logs } from './logs.ts'
 import { findPlan } from './plan.ts'
@@ -38,8 +39,6 @@ export async function getCommand(
     throw new RoostError('USAGE', `--${options.follow ? 'follow' : 'list'} takes one job`, {
       hint: 'name one; to wait for several and fetch them, use --wait',
     })
-  if (options.to === undefined && !options.list && paths.length === 0)
-    for (const name of jobs.filter((one) => one.startsWith('@last'))) await requireSameProject(context, name)
   const outcomes: Record<string, Plain>[] = []
   const errors: RoostError[] = []
   let status = 0
@@ -50,13 +49,17 @@ export async function getCommand(
     const line = options.follow ? (): void => {} : context.output.line.bind(context.output)
     const one = { ...context, output: { ...context.output, document, line } }
     try {
+      if (options.to === undefined && !options.list && !options.unfetched)
+        await requireSameProject(context, name, paths, options)
       if (options.follow || options.wait) {
         const ended = await awaitEnd(context, name, options)
         document(ended)
         status ||= ended.exitCode
       }
       const to = isSeveral ? await directoryAmongSeveral(context, name, options.to ?? (paths[0] && '.')) : options.to
-      await get(one, name, paths, { ...options, to })
+      // A job without a folder counts as unfetched until the files that `stage.out` leaves out are here too.
+      const needsAll = options.unfetched && !(await findPlan(context, name)).folder
+      await get(one, name, paths, { ...options, to, ...(needsAll && { all: true }) })
     } catch (thrown) {
       if (!isSeveral && status === 0) throw thrown
       if (context.signal.aborted) throw thrown
@@ -106,7 +109,7 @@ async function unfetchedHere(context: CommandContext): Promise<string[]> {
   const elsewhere = new Set<string>()
   for (const { id } of list.jobs.toReversed()) {
     const plan = project === undefined ? undefined : await findPlan(context, id)
-    const folder = plan && (localFolderOf(context, plan) ?? plan.folder?.directory)
+    const folder = plan && (originOf(context, plan) ?? plan.folder?.directory)
     if (folder === undefined || isOfProject(folder, project!)) ids.push(id)
     else elsewhere.add(folder)
   }
@@ -116,15 +119,36 @@ async function unfetchedHere(context: CommandContext): Promise<string[]> {
   return ids
 }
 
-/** Throws `CONFLICT` if a job that the user has not named would write into another project than the current one. */
-async function requireSameProject(context: CommandContext, name: string): Promise<void> {
+/**
+ * Throws `CONFLICT` if a fetch without `--to` would mix up two projects: if it would bring another project's files into the
+ * current one, or if the user has not named the job whose results would return to that other project.
+ */
+async function requireSameProject(
+  context: CommandContext,
+  name: string,
+  paths: readonly string[],
+  { all, unit, attempt }: GetOptions,
+): Promise<void> {
   const project = currentProject(context)
   const plan = project === undefined ? undefined : await findPlan(context, name)
-  const folder = plan && !plan.folder?.isShared ? localFolderOf(context, plan) : undefined
-  if (folder === undefined || isOfProject(folder, project!)) return
-  throw new RoostError('CONFLICT', `${name} is job ${shortId(plan!.id)}, which belongs to another project: ${folder}`, {
-    hint: `fetch it there with \`roost get ${shortId(plan!.id)}\`, or this project's results with \`roost get --unfetched\``,
+  const origin = plan && originOf(context, plan)
+  if (!plan || origin === undefined || isOfProject(origin, project!)) return
+  if (!plan.folder && projectOf(context, origin) === undefined) return
+  const returns = plan.folder !== undefined && paths.length === 0 && unit === undefined && attempt === undefined
+  if (returns && (plan.folder.isShared ? !all : !name.startsWith('@last'))) return
+  const id = shortId(plan.id)
+  const subject = name.startsWith('@last') ? `${name} is job ${id}, which` : `job ${id}`
+  throw new RoostError('CONFLICT', `${subject} belongs to another project: ${origin}`, {
+    hint:
+      returns && !plan.folder.isShared
+        ? `fetch it there with \`roost get ${id}\`, or this project's results with \`roost get --unfetched\``
+        : 'repeat the command there, or name a directory with --to',
   })
+}
+
+/** Returns the directory on this machine from which a job was sent, with or without its files. */
+function originOf(context: CommandContext, plan: ResultPlan): string | undefined {
+  return plan.folder ? localFolderOf(context, plan) : sourcesOf(context, plan.id)?.directory
 }
 
 /** Gives a job a directory of its own, unless its results return to its folder. */

@@ -5,7 +5,6 @@ import { isScratch, shownNameOf } from '../../data/disk/index.ts'
 import {
   listResults,
   type FileEntry,
-  type ListedEntry,
   type Listing,
   type ResultEntry,
   type Selection,
@@ -22,7 +21,7 @@ import { withNewestElements } from './repeated-elements.ts'
 import { FetchReport, filesText, unitFields } from './report.ts'
 import { fetchScratch, listScratch, resultPathOf } from './scratch.ts'
 import { warnOfScriptErrors } from './script-errors.ts'
-import { reportFetched, resultSource } from './source.ts'
+import { reportIfAllFetched, resultSource } from './source.ts'
 import { staleItemsError } from './stale-items.ts'
 import { folderPath } from './submit-directory.ts'
 import { warnOfUnfetched } from './unfetched.ts'
@@ -105,20 +104,11 @@ export async function get(
     if (missingCount === undefined) await warnOfUnfetched(context, id, { hasAll: options.all === true })
   if (isWhole && plan.isArray && plan.after?.length) report.fail(await staleItemsError(context, plan.id))
   report.throwIfIncomplete()
-  for (const run of isWhole && !isFolder ? runs : [])
-    if (!selection.outputs || !(await hasUndeclaredFiles(context, run))) await reportFetched(context, run)
+  for (const run of isWhole && !isFolder ? runs : []) await reportIfAllFetched(context, run, selection)
   for (const { id } of runs.filter(({ hasEnded }) => !hasEnded))
     context.output.progress(`job ${shortId(id)} has not ended, so its results may be incomplete`, 'warning')
   if (report.files.length === 0 && !plan.folder?.isShared) await explainNoFiles(context, plan, selection)
   context.output.document(report.toJSON())
-}
-
-/** Returns whether a job wrote files that `stage.out` does not name, or that cannot be told. */
-async function hasUndeclaredFiles(context: CommandContext, { id, units }: ResultPlan): Promise<boolean> {
-  const { entries, failures } = await listResults(resultSource(context, id), units, {})
-  const names = ({ entry, unit }: ListedEntry): string => `${unit.unitId} ${entry.name}`
-  const declared = new Set(entries.filter(({ entry }) => entry.isDeclared).map(names))
-  return failures.length > 0 || entries.some((one) => one.entry.type === 'file' && !declared.has(names(one)))
 }
 
 function selectUnits(plan: ResultPlan, { unit, attempt }: GetOptions): ResultPlan {

@@ -1,5 +1,12 @@
 import type { CommandContext } from '../../../overlay/contract/index.ts'
-import type { ListLine, ResultSource } from '../../data/results/index.ts'
+import {
+  listResults,
+  type ListedEntry,
+  type Listing,
+  type ListLine,
+  type ResultSource,
+  type Selection,
+} from '../../data/results/index.ts'
 import { isJobId } from '../../protocol/index.ts'
 import type { ResultPlan } from '../../service/index.ts'
 import { chunksOf, linesOf, readingHeaders, requestJson } from '../../client/index.ts'
@@ -14,6 +21,24 @@ export async function reportFetched(
   const init = { method: 'POST', headers: await readingHeaders(context, id) }
   // Results that do not count as fetched are only kept more carefully.
   await requestJson(context, `/jobs/${id}/results/fetched`, init).catch(() => {})
+}
+
+/** Like `reportFetched`, after a fetch of `selection`, unless the job has written a file or link that this leaves out. */
+export async function reportIfAllFetched(
+  context: CommandContext,
+  plan: ResultPlan,
+  selection: Selection,
+): Promise<void> {
+  if (selection.outputs && plan.hasEnded) {
+    const list = (wanted: Selection): Promise<Listing> =>
+      listResults(resultSource(context, plan.id), plan.units, wanted)
+    const [all, selected] = await Promise.all([list({}), list(selection)])
+    const keyOf = ({ entry, unit }: ListedEntry): string => `${unit.unitId} ${entry.name}`
+    const fetched = new Set(selected.entries.map(keyOf))
+    const isLeft = (one: ListedEntry): boolean => ['file', 'link'].includes(one.entry.type) && !fetched.has(keyOf(one))
+    if (all.failures.length > 0 || all.entries.some(isLeft)) return
+  }
+  await reportFetched(context, plan)
 }
 
 /** Reads a job's results through the daemon. */

@@ -1,4 +1,4 @@
-export { ItemLayout, itemOf } from './item-layout.ts'
+export { ItemLayout, itemOf, ITEMS_DIRECTORY } from './item-layout.ts'
 export { Merge, type Result, type Tree } from './merge.ts'
 export { isAsFetched, NO_PROVENANCE, provenanceOf, provenanceShape, type Provenance } from './provenance.ts'
 export { areBothAppended, decide, decideAsOne, type Origin, type PathState } from './rules.ts'
