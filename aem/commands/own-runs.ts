@@ -4,8 +4,8 @@ import { asRoostError, shellWord } from '../../overlay/index.ts'
 import type { CommandContext } from '../../overlay/contract/index.ts'
 import { isWithin } from '../data/disk/index.ts'
 import { wasSentFrom } from '../data/results/index.ts'
-import { commandText, hasUnfetchedResults, isLauncher, type JobDescription } from '../protocol/index.ts'
-import type { JobList, JobSummary } from '../service/index.ts'
+import { commandText, hasUnfetchedResults, isLauncher } from '../protocol/index.ts'
+import type { Job, JobList, JobSummary } from '../service/index.ts'
 import {
   forEachUntilFailure,
   itemFileOf,
@@ -101,7 +101,11 @@ export async function describeRuns(
 }
 
 /** Lists the variables that the user has set for a job, as a shell would take them. */
-function variablesOf(context: CommandContext, id: string, { run, env, interactive }: JobDescription): string[] {
+function variablesOf(
+  context: CommandContext,
+  id: string,
+  { run, env, interactive }: NonNullable<Job['description']>,
+): string[] {
   // A script's variables include those of the shell that submitted it.
   const flags = isLauncher(run)
     ? ((readHistory(context, id) as { options: JobOptions } | undefined)?.options.env ?? [])

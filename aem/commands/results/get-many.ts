@@ -135,12 +135,12 @@ async function requireSameProject(
   if (!plan || origin === undefined || isOfProject(origin, project!)) return
   if (!plan.folder && projectOf(context, origin) === undefined) return
   const returns = plan.folder !== undefined && paths.length === 0 && unit === undefined && attempt === undefined
-  if (returns && (plan.folder.isShared ? !all : !name.startsWith('@last'))) return
+  if (returns && (plan.folder?.isShared ? !all : !name.startsWith('@last'))) return
   const id = shortId(plan.id)
   const subject = name.startsWith('@last') ? `${name} is job ${id}, which` : `job ${id}`
   throw new RoostError('CONFLICT', `${subject} belongs to another project: ${origin}`, {
     hint:
-      returns && !plan.folder.isShared
+      returns && !plan.folder?.isShared
         ? `fetch it there with \`roost get ${id}\`, or this project's results with \`roost get --unfetched\``
         : 'repeat the command there, or name a directory with --to',
   })

@@ -7,7 +7,13 @@ import { sha256Of } from '../../data/folders/index.ts'
 import { expandInputs, type LocalInput } from '../../data/folders/scan/index.ts'
 import { linkDigest } from '../../data/results/index.ts'
 import { EDITABLES_DIRECTORY } from '../../environment-files/index.ts'
-import { eachField, ENVIRONMENT_ARCHIVE, readDescription, submittedIdOf } from '../../protocol/index.ts'
+import {
+  eachField,
+  ENVIRONMENT_ARCHIVE,
+  readDescription,
+  submittedIdOf,
+  type JobDescription,
+} from '../../protocol/index.ts'
 import type { Job } from '../../service/index.ts'
 import { expandItems, fetchItems, itemFileOf, loadFolder, shortId, type InputSource } from '../../client/index.ts'
 import { redirectedFiles, sourcesOf } from '../job-sources.ts'
@@ -41,7 +47,8 @@ export async function pairInputs(
   folder: FolderFiles,
   omissions: string[],
 ): Promise<InputPairs> {
-  const description = job?.description ?? readDescription({ run: 'true', stage: { here: true } })
+  const description =
+    (job?.description as JobDescription | undefined) ?? readDescription({ run: 'true', stage: { here: true } })
   const { stage } = description
   const sources = sourcesOf(context, id)
   const declared = stage.in.filter((name) => !isOfEnvironment(name))
