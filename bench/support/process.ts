@@ -25,9 +25,34 @@ function mibOf(pid: number, field: string): number {
 
 /** Processor time used so far, user and system, in seconds. */
 export function cpuSeconds(pid: number): number {
+  const fields = statOf(pid)
+  return (fields[11]! + fields[12]!) / ticksPerSecond
+}
+
+/** Returns the processor time of some processes and all their descendants, living or reaped, in seconds. */
+export function familyCpuSeconds(pids: readonly number[]): number {
+  const family = new Set(pids)
+  let ticks = 0
+  for (const pid of family)
+    try {
+      for (const count of statOf(pid).slice(11, 15)) ticks += count
+      for (const task of readdirSync(`/proc/${pid}/task`))
+        for (const child of readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8').match(/\d+/g) ?? [])
+          family.add(Number(child))
+    } catch (thrown) {
+      // A process or thread may end meanwhile.
+      if (!['ENOENT', 'ESRCH'].includes((thrown as NodeJS.ErrnoException).code ?? '')) throw thrown
+    }
+  return ticks / ticksPerSecond
+}
+
+/** Returns the fields that follow a process's name. */
+function statOf(pid: number): number[] {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond
+  return stat
+    .slice(stat.lastIndexOf(')') + 2)
+    .split(' ')
+    .map(Number)
 }
 
 /** Returns the CPU time of a process's live threads. Unlike `cpuSeconds`, it is not rounded to ticks of 10 ms. */
