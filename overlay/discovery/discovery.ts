@@ -469,19 +469,14 @@ class MountedDiscovery implements GossipDiscovery {
 
   /**
    * Handles descriptors from a shuffle, which the sender was free to choose. Once secure sampling supplies contacts in
-   * other cells, only home cell members matter here, because they heal partitions. Views keep dead nodes for minutes,
-   * so an unknown member must introduce itself first. Otherwise the cell would spread a dead node to all members that
-   * joined after its death.
+   * other cells, only home cell members matter here, because they heal partitions.
    */
   #onShuffled(descriptors: readonly Descriptor[]): void {
     const { cells } = this.#selection
-    const isReady = cells.home.isReady(this.#runtime.nowMs)
     for (const descriptor of descriptors) {
       const registrant = this.#secureSampling.draw(this.#runtime)
       this.#selection.observe(registrant ?? descriptor)
-      const isHome = cells.isHome(descriptor)
-      if (isHome && isReady) this.#membership.hearOf(descriptor, this.#membershipEnv)
-      else if (isHome || registrant === undefined) this.#routeDescriptor(descriptor)
+      if (cells.isHome(descriptor) || registrant === undefined) this.#routeHearsay(descriptor)
     }
   }
 
@@ -497,7 +492,7 @@ class MountedDiscovery implements GossipDiscovery {
   #onRegistered(descriptor: Descriptor, isFresh: boolean): void {
     const { cells } = this.#selection
     if (this.#secureSampling.isHealthy) this.#selection.observe(descriptor)
-    if (cells.home.grouping.isSmall) this.#routeDescriptor(descriptor)
+    if (cells.home.grouping.isSmall) this.#routeHearsay(descriptor)
     else if (!cells.isHome(descriptor)) this.#selection.learnContact(descriptor, isFresh, this.#selectionEnv)
     else if (cells.home.isReady(this.#runtime.nowMs)) this.#membership.hearOf(descriptor, this.#membershipEnv)
   }
@@ -507,12 +502,13 @@ class MountedDiscovery implements GossipDiscovery {
    * fair sample all are accepted, because this node may have been lured into a fake cell.
    */
   #onMet(descriptor: Descriptor): void {
-    if (this.#selection.cells.isHome(descriptor) || !this.secureSamplingState.isFair) this.#routeDescriptor(descriptor)
+    if (this.#selection.cells.isHome(descriptor) || !this.secureSamplingState.isFair) this.#routeHearsay(descriptor)
   }
 
   #onSelection(event: SelectionEvent): void {
     if (event.type === 'heard') this.#routeDescriptor(event.descriptor)
     else if (event.type === 'silent') this.requestProbe(event.peer)
+    else if (event.type === 'unvouched') this.#onUnvouched(event.descriptor)
     else if (event.type === 'doubted') this.#onProbeRequested(event.peer)
     else if (event.type === 'declared-dead') this.#owner.renewAbove(event.sequence)
     else if (event.type === 'rehomed') this.#watchHome()
@@ -523,6 +519,23 @@ class MountedDiscovery implements GossipDiscovery {
   #routeDescriptor(descriptor: Descriptor): void {
     if (this.#selection.cells.isHome(descriptor)) this.#membership.learn(descriptor, this.#membershipEnv)
     else this.#selection.learn(descriptor, this.#selectionEnv)
+  }
+
+  /**
+   * Routes a descriptor whose node may have died minutes ago. An unknown member must introduce itself first, unless this
+   * node is still joining and would have to ask them all.
+   */
+  #routeHearsay(descriptor: Descriptor): void {
+    const { home } = this.#selection.cells
+    if (!this.#selection.cells.isHome(descriptor)) return this.#selection.learn(descriptor, this.#selectionEnv)
+    if (home.isReady(this.#runtime.nowMs)) return this.#membership.hearOf(descriptor, this.#membershipEnv)
+    home.noteHearsay(descriptor, this.#runtime.nowMs)
+    this.#membership.learn(descriptor, this.#membershipEnv)
+  }
+
+  #onUnvouched(descriptor: Descriptor): void {
+    if (this.#membership.isWatched(descriptor.peer)) this.#membership.unwatch(descriptor.peer, this.#membershipEnv)
+    this.#membership.hearOf(descriptor, this.#membershipEnv)
   }
 
   /** Handles another node's request to check a home cell member. */

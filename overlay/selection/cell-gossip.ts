@@ -85,6 +85,11 @@ export class CellGossip {
   #readyAtMs = Number.POSITIVE_INFINITY
   /** Whether a member that knows the cell has introduced this node. */
   #hasEstablishedIntroducer = false
+  /**
+   * The hashes of recent members that came from views, referrals or contacts, and that no partner has listed yet. Those
+   * sources keep dead nodes for minutes, and a dead node that is passed on survives among those who joined after it died.
+   */
+  #hearsay: { readonly hashes: Set<number>; untilMs: number } | undefined
 
   constructor(name: CellName, grouping: Grouping, dependencies: CellGossipDependencies, options: SelectionOptions) {
     const { layout, grouping: number } = name
@@ -156,6 +161,20 @@ export class CellGossip {
     for (const descriptor of contacts) grouping.put(descriptor, grouping.keyOf(descriptor), cycle)
   }
 
+  /** Records that a descriptor, which may be about to become a member, does not come from another member's table. */
+  noteHearsay(descriptor: Descriptor, nowMs: number): void {
+    if (!this.grouping.cell.hasHeard(descriptor)) this.#markHearsay(descriptor, nowMs)
+  }
+
+  /** Among new nodes only, hearsay is all that there is. Cells other than the home cell have nobody to check it. */
+  #markHearsay(descriptor: Descriptor, nowMs: number): void {
+    if (this.name.grouping !== 0 || !(this.#hasEstablishedIntroducer || this.isReady(nowMs))) return
+    const hearsay = (this.#hearsay ??= { hashes: new Set<number>(), untilMs: 0 })
+    if (hearsay.hashes.size >= HEARSAY_COUNT_MAX) return
+    hearsay.hashes.add(hashOf(descriptor))
+    hearsay.untilMs = nowMs + HEARSAY_MS
+  }
+
   onPushed(descriptors: readonly Descriptor[], env: SelectionEnv): void {
     this.#awaitsAnnouncement &&= !descriptors.some(({ peer }) => peer === env.self)
   }
@@ -179,6 +198,7 @@ export class CellGossip {
       for (let left = this.#search.beginRound(); left > 0 && this.#search; left--) this.#seekOn(this.#search, env)
       return
     }
+    if (this.#hearsay && env.nowMs > this.#hearsay.untilMs) this.#hearsay = undefined
     const delayMs = this.#pace.next(env.nowMs, env.rng.real())
     if (delayMs !== undefined) env.wakeAfter(delayMs, this.#exchangeTimer)
     const { partners } = this
@@ -281,6 +301,8 @@ export class CellGossip {
     this.grouping.deepen(depth, this.#dependencies.cycle(env))
     this.#pace.noteGained(Number.POSITIVE_INFINITY)
     if (introducer === undefined) return
+    for (const member of this.grouping.cell.descriptors())
+      if (member.peer !== env.self && member.peer !== introducer) this.#markHearsay(member, env.nowMs)
     if (!isFilling) this.#introduceBy([introducer], env)
     this.#sendSummary(introducer, false, env)
     this.#awaitsAnnouncement = !isFilling && isYoung(this.#dependencies.own(), env.wallMs)
@@ -432,7 +454,9 @@ export class CellGossip {
     if (!this.grouping.encloses(key)) return
     const { ours, theirs } = this.#part(key, depth).compare(buckets, hashes)
     const claims = theirs.map((hash) => gone.get(hash)).filter((claim) => claim !== undefined)
-    const given = ours.length > WANT_COUNT_MAX ? sample(ours, WANT_COUNT_MAX, env.rng) : ours
+    if (this.#hearsay) for (const hash of hashes) this.#hearsay.hashes.delete(hash)
+    const vouched = this.#dropHearsay(ours, env)
+    const given = vouched.length > WANT_COUNT_MAX ? sample(vouched, WANT_COUNT_MAX, env.rng) : vouched
     this.sender.give(from, given, claims.slice(0, CLAIM_COUNT_MAX), { key, depth }, env)
     const wanted = theirs.filter((hash) => gone.get(hash) === undefined)
     if (wanted.length > 0)
@@ -444,7 +468,20 @@ export class CellGossip {
   }
 
   onWant(from: PeerId, message: MessageOf<'want'>, env: SelectionEnv): void {
-    this.sender.give(from, this.grouping.cell.withHashes(message.hashes), [], this.sender.ownPart, env)
+    const wanted = this.#dropHearsay(this.grouping.cell.withHashes(message.hashes), env)
+    this.sender.give(from, wanted, [], this.sender.ownPart, env)
+  }
+
+  /** Takes members that a partner lacks, removes those known only from hearsay, and returns the others. */
+  #dropHearsay(lacking: readonly Descriptor[], env: SelectionEnv): readonly Descriptor[] {
+    const hearsay = this.#hearsay?.hashes
+    if (hearsay === undefined) return lacking
+    return lacking.filter((descriptor) => {
+      if (!hearsay.delete(hashOf(descriptor))) return true
+      this.grouping.remove(descriptor)
+      env.emit({ type: 'unvouched', descriptor })
+      return false
+    })
   }
 
   /** Returns whether this node's cell is a proper subset of the given one. */
@@ -600,6 +637,10 @@ export class CellGossip {
 
 /** A new node looks for its first peer this many times per `seekMs`, for that long. */
 const FIRST_SEEK_COUNT = 4
+/** How long members count as hearsay. A dead one makes the digests differ, so the next exchange finds it. */
+const HEARSAY_MS = 30_000
+/** Further members are taken on trust. */
+const HEARSAY_COUNT_MAX = 256
 /** The number of nodes in a referral. */
 const NEARER_COUNT = 7
 /** The least time between checks of contacts, in exchange intervals. */

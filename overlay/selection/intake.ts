@@ -132,11 +132,19 @@ export class Intake {
     if (known === undefined) return false
     const { grouping } = cell
     const key = grouping.keyOf(known)
-    if (grouping.encloses(key)) return this.#takeMember(known, cell, how, env)
+    if (grouping.encloses(key)) {
+      if (this.#isHearsay(known, how)) cell.noteHearsay(known, env.nowMs)
+      return this.#takeMember(known, cell, how, env)
+    }
     if (!this.#isWelcome(known)) return false
     cell.addContact(known, key, how.heardAt ?? this.#cycle(env), env)
     if (how.isLone) cell.announceSoleMember(known, env)
     return false
+  }
+
+  /** Returns whether the sender knows a node only as a contact, and so would not hear of its death. */
+  #isHearsay({ peer }: Descriptor, { from, heardAt, isPushed }: Provenance): boolean {
+    return peer !== from && !isPushed && (heardAt !== undefined || !this.#cells.isHomePeer(from))
   }
 
   /** Adds a verified member. Returns whether the descriptor was new. */

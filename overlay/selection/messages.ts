@@ -192,6 +192,8 @@ export type SelectionEvent =
   /** `silent`: a contact did not reply. `doubted`: another node asks for a home cell member to be probed. */
   | { readonly type: 'silent'; readonly peer: PeerId }
   | { readonly type: 'doubted'; readonly peer: PeerId }
+  /** A home cell member has been removed, because this node knew it only from hearsay and a partner lacks it. */
+  | { readonly type: 'unvouched'; readonly descriptor: Descriptor }
   /** Other nodes believe that this node is dead as of this sequence number. */
   | { readonly type: 'declared-dead'; readonly sequence: number }
   /** The home cell has split or merged, which changes the set of nodes to watch. */
