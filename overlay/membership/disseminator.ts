@@ -98,8 +98,9 @@ export class Disseminator {
   /** Sends this node's suspicion to the suspect's confirmers and its first accuser. */
   sendToConfirmers(update: Update & { type: 'suspect' }, env: MembershipEnv): void {
     const confirmers = confirmersOf(update.peer, this.#everyone(), 2 * this.#options.confirmationCount)
+    const message = { type: 'suspected', key: peerKey(update.peer), sequence: update.sequence } as const
     for (const peer of new Set([...confirmers, this.#suspicions.firstAccuser(update.peer) ?? env.self]))
-      if (this.#table.isLiving(peer)) env.send(peer, { type: 'gossip', updates: [update], isDirect: true })
+      if (this.#table.isLiving(peer)) env.send(peer, message)
   }
 
   /**

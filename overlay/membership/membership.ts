@@ -189,6 +189,8 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
       this.#prober.handlePingRequest(from, message, env)
     } else if (message.type === 'died') {
       this.#handleDied(from, message, env)
+    } else if (message.type === 'suspected') {
+      this.#handleSuspected(from, message, env)
     } else if (message.type === 'missed') {
       this.#disseminator.onMissed(from, message.keys, env)
     } else if (message.type === 'introduce') {
@@ -368,6 +370,16 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
     this.#set(member.descriptor, 'dead', env)
     if (isDirect || this.#disseminator.flood(update, env)) this.#disseminator.piggyback(update, env)
     else this.#disseminator.broadcast(update, env)
+  }
+
+  #handleSuspected(
+    from: PeerId,
+    { key, sequence }: MembershipMessage & { type: 'suspected' },
+    env: MembershipEnv,
+  ): void {
+    const peer = this.#table.withKey(key)?.peer
+    if (peer !== undefined)
+      this.receive(from, { type: 'gossip', updates: [{ type: 'suspect', peer, sequence, from }], isDirect: true }, env)
   }
 
   /** Refutes a claim that this node is suspect, dead or has left. */

@@ -41,6 +41,8 @@ export type MembershipMessage =
    * it `isDirect`.
    */
   | { readonly type: 'died'; readonly key: number; readonly hash: number; readonly isDirect?: boolean | undefined }
+  /** The sender's own suspicion of the member with this key, for a confirmer. */
+  | { readonly type: 'suspected'; readonly key: number; readonly sequence: number }
   /** Asks for the receiver's own descriptor. */
   | { readonly type: 'introduce' }
   /** Asks for the deaths behind some `deadKeys`. */
@@ -82,6 +84,7 @@ const readMessage = shape.union({
     relayBits: shape.optional(shape.integer(0, RELAY_BITS_MAX)),
   }),
   died: shape.record({ key: int32, hash: int32, isDirect: shape.optional(shape.boolean) }),
+  suspected: shape.record({ key: int32, sequence: shape.integer() }),
   introduce: shape.record({}),
   missed: shape.record({ keys }),
 })

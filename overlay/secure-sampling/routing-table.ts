@@ -46,12 +46,12 @@ export class RoutingTable {
   /**
    * Sends a peer the nodes closest to a key, or random members if it is in this cell. Sends several, since one may be
    * an attacker. A member gets few about its own cell: it is not eclipsed, because the cell's anti-entropy reaches it.
-   * So does a registration, whose path follows only one of them.
+   * So does anyone in a grid of one cell, who can copy it from this node, and a registration, whose path follows only one.
    */
   refer(to: PeerId, round: number, key: number, env: SecureSamplingEnv, isRegistration = false): void {
     const isOut = (peer: PeerId): boolean => peer === to
     const isHome = this.#home.encloses(key)
-    const needsFew = this.#fairView.wasFair && (isRegistration || this.#home.has(to))
+    const needsFew = this.#fairView.wasFair && (isRegistration || this.#home.depth === 0 || this.#home.has(to))
     const count = needsFew ? FEW_REFERRED_COUNT : REFERRED_COUNT_MAX
     const nearest = new Nearest({ key, depth: this.#home.depth, count }, env.rng)
     if (isHome) this.#offerMembers(nearest, isOut, env)

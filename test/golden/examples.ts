@@ -124,6 +124,7 @@ const membership: Examples<MembershipMessage> = {
   gossip: { type: 'gossip', updates },
   introduce: { type: 'introduce' },
   missed: { type: 'missed', keys: [7, -7] },
+  suspected: { type: 'suspected', key: -5, sequence: 7 },
   died: { type: 'died', key: -5, hash: 7, isDirect: true },
 }
 const cell = { layout: 3_000_000_000, grouping: 2 }
