@@ -89,6 +89,6 @@ function costsOf(report: Report): Row {
     'Traffic per search (kB)': at('cost.bytesPerQuery', 1_000),
     'Sent per node, mean (kB/s)': at('cost.sentBytesPerNodePerSecond', 1_000),
     'Busiest node, in and out (kB/s)': at('cost.busiestNodeBytesPerSecond', 1_000),
-    'Entries per node, median / most': `${at('selection.stateDescriptors.p50')} / ${at('selection.stateDescriptors.max')}`,
+    'Self-reported entries per node, median / most': `${at('selection.stateDescriptors.p50')} / ${at('selection.stateDescriptors.max')}`,
   }
 }

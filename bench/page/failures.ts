@@ -98,6 +98,9 @@ export const attackedSearches: Figure = {
           Recall: bySeed('selection.recall', percent),
           'Searches satisfied': bySeed('selection.satisfied', percent),
           'Eclipsed nodes': bySeed('sampling.eclipsed', number),
+          'Nodes cut off': bySeed('selection.cutOff', number),
+          'Recall without them': bySeed('selection.recallUnlessCutOff', percent),
+          'Satisfied without them': bySeed('selection.satisfiedUnlessCutOff', percent),
           'Mean nodes asked': number(meanAt(reports, 'selection.contacts.mean')),
         },
       ]

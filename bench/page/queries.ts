@@ -55,7 +55,7 @@ async function measureCost(grid: (typeof GRIDS)[number]): Promise<Row[]> {
       ...Object.fromEntries(
         shares.map(([name, share]) => [`${share * 100}% match`, number(valueAt(report, `${name}.contacts.mean`))]),
       ),
-      'Descriptors per node': number(valueAt(report, 'selection.stateDescriptors.p50')),
+      'Self-reported entries per node': number(valueAt(report, 'selection.stateDescriptors.p50')),
     },
   ]
 }

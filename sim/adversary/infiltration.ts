@@ -8,6 +8,8 @@ import { HostileHost } from './hostile-host.ts'
 export class Infiltration {
   readonly #share: number
   readonly #collusion: Collusion
+  /** A union-find forest of the honest nodes, joined along their seeds. The first node is the root of its tree. */
+  readonly #parents: number[] = []
 
   constructor({ share, attack }: { readonly share: number; readonly attack: AttackName }) {
     this.#share = share
@@ -21,6 +23,29 @@ export class Infiltration {
   /** Returns the host to mount a node's protocols on, wrapped if the node is an attacker. */
   hostOf(index: number, host: ProtocolHost): ProtocolHost {
     return this.isAttacker(index) ? new HostileHost(host, this.#collusion) : host
+  }
+
+  /** Records that a node was given the addresses of others from outside the grid. */
+  noteSeeds(index: number, seeds: readonly number[]): void {
+    if (this.isAttacker(index)) return
+    for (const seed of seeds.filter((one) => !this.isAttacker(one))) {
+      const roots = [this.#rootOf(index), this.#rootOf(seed)]
+      this.#parents[Math.max(...roots)] = Math.min(...roots)
+    }
+  }
+
+  /**
+   * Returns whether every chain of seeds between an honest node and the rest leads through an attacker. No protocol can
+   * connect such a node: it receives what it would if the attackers were the whole grid.
+   */
+  isCutOff(index: number): boolean {
+    return !this.isAttacker(index) && this.#rootOf(index) !== 0
+  }
+
+  #rootOf(index: number): number {
+    let root = index
+    while ((this.#parents[root] ?? root) !== root) root = this.#parents[root]!
+    return root
   }
 
   /** Reports a newly started node to the attackers. */

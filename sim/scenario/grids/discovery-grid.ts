@@ -86,6 +86,15 @@ export class DiscoveryGrid extends QueryGrid {
     return this.#options.infiltration?.isAttacker(index) ?? false
   }
 
+  override isCutOff(index: number): boolean {
+    return this.#options.infiltration?.isCutOff(index) ?? false
+  }
+
+  /** Records that all nodes have been given tables, so that their seeds no longer matter. */
+  noteAcquainted(): void {
+    this.#options.infiltration?.noteSeeds(0, this.up)
+  }
+
   /** The first node's runtime. */
   get runtime(): Runtime {
     return this.#runtime!
@@ -156,6 +165,11 @@ export class DiscoveryGrid extends QueryGrid {
     )
     this.#discoveries[index] = discovery
     infiltration?.learn(index, discovery.own())
+    if (kept === undefined)
+      infiltration?.noteSeeds(
+        index,
+        seeds.map(({ peer }) => this.indexOf(peer)),
+      )
     onStart?.(index, discovery, host)
   }
 

@@ -46,6 +46,11 @@ export abstract class QueryGrid extends GridNodes {
     return false
   }
 
+  /** Returns whether a node is honest, but has had no way to meet the other honest nodes. */
+  isCutOff(_index: number): boolean {
+    return false
+  }
+
   /** Returns the truth against which results are checked. Protocols get the same object, so it is frozen. */
   attributesAt(index: number): Attributes {
     return (this.#attributes[index] ??= deepFreeze(this.#population.machine(index).attributes))

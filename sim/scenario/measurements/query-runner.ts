@@ -42,6 +42,8 @@ export interface Outcome {
  */
 export class QueryRunner {
   readonly outcomes: Outcome[] = []
+  /** Under attack, the outcomes without the nodes that are cut off, either as origins or as matches. */
+  readonly reachableOutcomes: Outcome[] | undefined
   /** Queries whose node crashed before they finished. */
   lostCount = 0
   readonly #context: ScenarioContext
@@ -58,6 +60,7 @@ export class QueryRunner {
   constructor(context: ScenarioContext, grid: QueryGrid) {
     this.#context = context
     this.#grid = grid
+    this.reachableOutcomes = context.settings.attackers?.share ? [] : undefined
   }
 
   /**
@@ -130,7 +133,10 @@ export class QueryRunner {
     this.#context.simulation.follow(effort)
     this.#grid.find(asker, { where: query.where, count: query.count, timeoutMs: this.#timeoutMs(query.count) }).then(
       (result) => {
-        this.outcomes.push(this.#score(result, query, { cycle, startedMs, effort }))
+        const run = { cycle, startedMs, effort }
+        this.outcomes.push(this.#score(result, query, run, () => true))
+        const isReachable = (index: number): boolean => !this.#grid.isCutOff(index)
+        if (isReachable(asker)) this.reachableOutcomes?.push(this.#score(result, query, run, isReachable))
         this.#open.delete(isThere)
       },
       (thrown: unknown) => {
@@ -150,6 +156,7 @@ export class QueryRunner {
     { peers }: Found,
     query: SimulatedQuery,
     { cycle, startedMs, effort }: Pick<Outcome, 'cycle' | 'effort'> & { readonly startedMs: number },
+    isCounted: (index: number) => boolean,
   ): Outcome {
     const grid = this.#grid
     const recent = grid.changes.slice(grid.changes.findLastIndex(({ atMs }) => atMs <= startedMs - SETTLED_MS) + 1)
@@ -170,7 +177,7 @@ export class QueryRunner {
     let [expectedCount, expectedRightCount] = [0, 0]
     for (const index of this.#matching(query)) {
       // Attackers can hide, so they do not count towards recall.
-      if (!grid.isUp(index) || grid.isAttacker(index)) continue
+      if (!grid.isUp(index) || grid.isAttacker(index) || !isCounted(index)) continue
       liveCount++
       if (right.has(index)) liveRightCount++
       if (newMatches.has(index)) continue

@@ -40,11 +40,20 @@ export class SelectionMetrics {
     const states = this.#grid.storedCounts()
     return {
       ...summariseQueries(this.#queries.outcomes),
+      ...this.#reachable(),
       askersLost: this.#queries.lostCount,
       bytesPerNodePerCycle: mean(this.#cycles.map((cycle) => cycle['bytesPerNodePerCycle']!)),
       stateDescriptors: { p50: quantile(states, 0.5), max: quantile(states, 1) },
       series: this.#series(),
     }
+  }
+
+  #reachable(): Section {
+    const { reachableOutcomes } = this.#queries
+    if (reachableOutcomes === undefined) return {}
+    const { recall, satisfied } = summariseQueries(reachableOutcomes)
+    const cutOff = this.#grid.up.filter((index) => this.#grid.isCutOff(index)).length
+    return { cutOff, recallUnlessCutOff: recall, satisfiedUnlessCutOff: satisfied }
   }
 
   /** Builds the series, attributing each query to the cycle in which it started. */

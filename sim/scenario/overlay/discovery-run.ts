@@ -39,8 +39,10 @@ export class DiscoveryRun extends QueryRun<DiscoveryGrid> {
   static async begin(context: ScenarioContext, nodesCount = startCount(context)): Promise<DiscoveryRun> {
     const run = new DiscoveryRun(context, nodesCount)
     const { start, reuse } = context.settings
-    if (start === 'established') await establish(context, run.grid, nodesCount)
-    else if (reuse === undefined || reuse.obstacle !== undefined) await run.#grow(nodesCount)
+    if (start === 'established') {
+      await establish(context, run.grid, nodesCount)
+      run.grid.noteAcquainted()
+    } else if (reuse === undefined || reuse.obstacle !== undefined) await run.#grow(nodesCount)
     else {
       const growApart = (apart: ScenarioContext): Promise<DiscoveryGrid> =>
         new DiscoveryRun(apart, nodesCount).#grow(nodesCount)

@@ -94,7 +94,7 @@ test('a module cannot win by the state that it declares', () => {
         'selection.stateDescriptors.p50': given.protocol === 'roost' ? 500 : 0,
       })),
     ).findings[0]!
-  expect(findingFor('central')).toContain('lowered median state')
+  expect(findingFor('central')).toContain('lowered median self-reported state')
   expect(findingFor(flood)).toContain('changed no headline result')
 })
 
