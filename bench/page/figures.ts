@@ -7,11 +7,13 @@ import { fullMembership } from './full-membership.ts'
 import { lab } from './lab.ts'
 import { queriesUnderChurn, queryCost } from './queries.ts'
 import { survival } from './survival.ts'
+import { traffic } from './traffic.ts'
 import { uplinks } from './uplinks.ts'
 
 /** These shrink with `--quick`. */
 export const DISCOVERY_FIGURES: readonly Figure[] = [
   comparison,
+  traffic,
   fullMembership,
   uplinks,
   queryCost,

@@ -18,17 +18,14 @@ const SIZES = [30, 100, 300, 600, 1_000, 10_000].map((nodes) => Math.ceil(sized(
 /** Growing the largest grid with roost's protocols would take several times as long as measuring it. */
 const PROTOCOLS = [{ protocol: 'roost', start: 'established' }, { protocol: 'full' }]
 
-const [TRAFFIC, STATE, LATENCY, RECALL] = ['Sent per node (kB/s)', 'Entries per node', 'Median latency (s)', 'Recall']
-const COLUMNS = ['Nodes', 'Protocol', TRAFFIC, STATE, LATENCY, 'p99 latency (s)', RECALL]
-const PARTS = {
-  selection: 'Cells',
-  secureSampling: 'Secure sampling',
-  sampling: 'Shuffles',
-  membership: 'Failure detection',
-  queries: 'Queries',
-}
+const [TRAFFIC, STATE, LATENCY, RECALL] = [
+  'Sent per node (kB/s)',
+  'Self-reported entries',
+  'Median latency (s)',
+  'Recall',
+]
 
-/** Compares roost with full membership as the grid grows, and divides roost's traffic among its protocols. */
+/** Compares roost with full membership as the grid grows. The runs are short; `traffic` has the lasting cost. */
 export const fullMembership: Figure = {
   name: 'full-membership',
   jobs: SIZES.flatMap((nodes) =>
@@ -41,15 +38,11 @@ export const fullMembership: Figure = {
   render: (rows) =>
     [
       `\`roost sim run churn ${flagsOf(COMMON)} --nodes N --protocol NAME\`, with \`--start established\` for roost.\n${SEEDS_NOTE}`,
-      table(rows.map((row) => columnsOf(row, COLUMNS))),
-      "roost's traffic per node by protocol, in kB/s:",
-      table(
-        rows.filter((row) => PARTS.selection in row).map((row) => columnsOf(row, ['Nodes', ...Object.values(PARTS)])),
-      ),
+      table(rows),
     ].join('\n\n'),
   plots: (rows) => ({
     traffic: plotOf(rows, TRAFFIC, 1_000, ['Sent per node', 'bytes/s']),
-    state: plotOf(rows, STATE, 1, ['State per node', 'entries']),
+    state: plotOf(rows, STATE, 1, ['Self-reported state per node', 'entries']),
     latency: plotOf(rows, LATENCY, 1_000, ['Median query latency', 'ms']),
     recall: plotOf(rows, RECALL, 0.01, ['Recall of all live matches', 'share']),
   }),
@@ -57,7 +50,6 @@ export const fullMembership: Figure = {
 
 function rowOf(nodes: number, protocol: string, reports: readonly Report[]): Row {
   const thousands = (path: string): string => number(meanAt(reports, path) / 1_000)
-  const parts = protocol === 'roost' ? Object.entries(PARTS) : []
   return {
     Nodes: number(nodes),
     Protocol: `\`${protocol}\``,
@@ -66,12 +58,7 @@ function rowOf(nodes: number, protocol: string, reports: readonly Report[]): Row
     [LATENCY]: thousands('selection.findMs.p50'),
     'p99 latency (s)': thousands('selection.findMs.p99'),
     [RECALL]: percent(meanAt(reports, 'selection.recall')),
-    ...Object.fromEntries(parts.map(([name, heading]) => [heading, thousands(`cost.byProtocol.${name}`)])),
   }
-}
-
-function columnsOf(row: Row, headings: readonly string[]): Row {
-  return Object.fromEntries(headings.map((heading) => [heading, row[heading]!]))
 }
 
 /** Plots a column against the grid's size. `factor` converts its cells to the unit of the axis. */
