@@ -5,7 +5,7 @@ import { type Figure, flagsOf, number, percent, type Row, sized, table, valueAt 
 /** Five minutes replace about half of the nodes. A shorter run hides the costs that build up among newcomers. */
 const COMMON = { churn: 0.01, cycles: quick ? 10 : 60, queries: 100, seed: 1 }
 /** The grid of 500 has just split, which is roost's worst case. */
-const SIZES = [30, 100, 300, 500, 1_000].map((nodes) => Math.ceil(sized(nodes)))
+const SIZES = [30, 100, 300, 500].map((nodes) => Math.ceil(sized(nodes)))
 const PARTS = {
   selection: 'Cells',
   secureSampling: 'Secure sampling',
