@@ -482,6 +482,7 @@ class MountedDiscovery implements GossipDiscovery {
 
   #onSecureSampling(event: SecureSamplingEvent): void {
     if (event.type === 'came') this.#onRegistered(event.descriptor, event.isFresh)
+    else if (event.type === 'seed') this.#membership.invite(event.contact, this.#membershipEnv)
     else if (event.type === 'met') this.#onMet(event.descriptor)
     else if (event.type === 'alive') this.#sampling.remember(event.descriptor, this.#samplingEnv)
     else if (event.type === 'silent') this.requestProbe(event.peer)

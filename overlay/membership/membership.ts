@@ -115,9 +115,13 @@ export class Membership implements Protocol<MembershipMessage, MembershipTimer, 
    * itself and is watched only after it replies.
    */
   hearOf(descriptor: Descriptor, env: MembershipEnv): void {
-    const { peer, addresses } = descriptor
-    if (peer === env.self || this.#table.has(descriptor)) return void this.learn(descriptor, env)
-    if (this.#left || !this.#mayWatch(peer)) return
+    if (descriptor.peer === env.self || this.#table.has(descriptor)) this.learn(descriptor, env)
+    else this.invite(descriptor, env)
+  }
+
+  /** Asks a node to introduce itself, if this node should watch it but does not know it. */
+  invite({ peer, addresses }: Pick<Descriptor, 'peer' | 'addresses'>, env: MembershipEnv): void {
+    if (this.#left || peer === env.self || this.#table.get(peer) !== undefined || !this.#mayWatch(peer)) return
     this.#dependencies.onAddress(peer, addresses)
     env.send(peer, { type: 'introduce' })
   }

@@ -1,5 +1,5 @@
 export { SamplingBatch } from './batch.ts'
-export type { Contact } from './contact.ts'
+export { readContact, type Contact } from './contact.ts'
 export type { SamplingEvent, SamplingTimer } from './events.ts'
 export { samplingWire, type Entries, type SamplingMessage } from './messages.ts'
 export { SAMPLING_DEFAULTS, type SamplingOptions } from './options.ts'

@@ -1,5 +1,6 @@
 import { DESCRIPTOR_BYTES_MAX, readDescriptor, type Descriptor } from '../descriptor/index.ts'
 import { shape, type Env, type PeerId, type Wire } from '../env/index.ts'
+import { readContact, type Contact } from '../sampling/index.ts'
 import { readRegistration, type Registration } from './registration.ts'
 
 /**
@@ -8,7 +9,8 @@ import { readRegistration, type Registration } from './registration.ts'
  *
  * Within a cell, `push` carries registrations to forward and `give` carries requested ones. For anti-entropy, A sends a
  * `summary`, and B always replies with its `holdings` in the buckets that differ. A then gives what B lacks and sends
- * `want` for the rest. `check` is a liveness check. `round` matches a reply to its request.
+ * `want` for the rest. `check` is a liveness check. `seed` travels to the cell of a newcomer's bootstrap peer.
+ * `round` matches a reply to its request.
  */
 export type GuestsMessage =
   | { readonly type: 'visit'; readonly round: number; readonly visit: Registration }
@@ -42,6 +44,7 @@ export type GuestsMessage =
       readonly wallMs: number
     }
   | { readonly type: 'want'; readonly hashes: readonly number[] }
+  | { readonly type: 'seed'; readonly contact: Contact }
   | { readonly type: 'check'; readonly round: number }
   | { readonly type: 'alive'; readonly round: number }
 
@@ -74,6 +77,7 @@ const readMessage = shape.union({
     wallMs,
   }),
   want: shape.record({ hashes: shape.list(int32, WANT_COUNT_MAX) }),
+  seed: shape.record({ contact: readContact }),
   check: shape.record({ round }),
   alive: shape.record({ round }),
 })
@@ -94,6 +98,8 @@ export type SecureSamplingEvent =
   | { readonly type: 'came'; readonly descriptor: Descriptor; readonly isFresh: boolean }
   /** A referral contained this verified descriptor. */
   | { readonly type: 'met'; readonly descriptor: Descriptor; readonly from: PeerId }
+  /** A newcomer has joined through this contact, which may belong in the home cell. */
+  | { readonly type: 'seed'; readonly contact: Contact }
   /** The result of a liveness check on a node in the view. */
   | { readonly type: 'alive'; readonly descriptor: Descriptor }
   | { readonly type: 'silent'; readonly peer: PeerId }

@@ -9,6 +9,7 @@ import { Registrar } from './registrar.ts'
 import { RoutingTable } from './routing-table.ts'
 import type { GuestsMessage, SecureSamplingEnv, SecureSamplingEvent, SecureSamplingTimer } from './messages.ts'
 import { SECURE_SAMPLING_DEFAULTS, type HomeCell, type SecureSamplingOptions } from './options.ts'
+import { SeedReports } from './seed-reports.ts'
 import type { Slice } from './slice.ts'
 import { Terms } from './terms.ts'
 import type { VerifiedRegistration } from './registration.ts'
@@ -37,6 +38,7 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
   readonly #registrant: Registrant
   readonly #registrar: Registrar
   readonly #rateLimit = new RateLimit(RATE)
+  readonly #seeds: SeedReports
   #cycleCount = 0
 
   constructor(dependencies: SecureSamplingDependencies, partOfOptions?: Partial<SecureSamplingOptions>) {
@@ -59,6 +61,7 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
     this.#checks = checks
     this.#fairView = fairView
     this.#routes = known
+    this.#seeds = new SeedReports({ ...dependencies, known })
     this.#registrant = new Registrant({ ...dependencies, known, fairView, terms, onOwnRegistration }, options)
     this.#registrar = new Registrar({ checker, home, table, known, fairView, terms, clock, cycle }, options)
   }
@@ -105,6 +108,7 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
   /** Starts in a converged state, with these registrations known and its own already delivered. */
   settle(registrations: RegistrationTable, env: SecureSamplingEnv): void {
     this.#table.become(registrations)
+    this.#seeds.settle()
     this.#fairView.noteChange()
     // Becoming fair restarts the registrations, so trigger that before marking them as delivered.
     this.#fairView.isFair(env)
@@ -154,6 +158,8 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
         return this.#registrar.onHoldings(from, message, env)
       case 'want':
         return this.#registrar.onWant(from, message, env)
+      case 'seed':
+        return this.#seeds.route(message.contact, env)
       case 'check':
         return env.send(from, { type: 'alive', round: message.round })
       case 'alive': {
@@ -187,6 +193,7 @@ export class SecureSampling implements Protocol<GuestsMessage, SecureSamplingTim
     if (isSelfLookupDue && !isFair) this.#registrant.restart()
     if (this.#home.depth === 0 || !this.#home.isSettled) return
     this.#registrant.run(wallMs, env)
+    if (isFair) this.#seeds.run(env)
     this.#checks.run(this.#fairView.descriptors(env), env)
     if (!isFair || this.#cycleCount % this.#options.exchangeCycleCount === 0) this.#registrar.exchange(env)
   }

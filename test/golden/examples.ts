@@ -172,6 +172,7 @@ const selection: Examples<SelectionMessage> = {
 const visit = { descriptor, term: 5_983_333, signature }
 const guests: Examples<GuestsMessage> = {
   visit: { type: 'visit', round: 3, visit },
+  seed: { type: 'seed', contact: { peer, addresses: ['/ip4/127.0.0.1/tcp/4001'] } },
   welcome: { type: 'welcome', round: 3 },
   ask: { type: 'ask', round: 3, key: -5 },
   refer: { type: 'refer', round: 3, descriptors: [descriptor] },
