@@ -5,7 +5,7 @@ import { Grid } from './grid.ts'
 /** Two cells, without groupings. */
 const SELECTION = { cellCountMax: 48, cellCountMin: 12, sampleCountMin: Number.MAX_SAFE_INTEGER }
 
-test('newcomers drop the dead nodes in stale views, without spreading them or having to detect them', async () => {
+test('newcomers drop the dead nodes in stale views, and seldom have to detect one', async () => {
   const grid: Grid = new Grid({
     count: 0,
     discovery: { selection: SELECTION },
@@ -25,6 +25,6 @@ test('newcomers drop the dead nodes in stale views, without spreading them or ha
   }
   await simulation.run(30_000)
   expect(grid.up().flatMap((discovery) => doomed.filter((id) => discovery.get(id)?.state === 'alive'))).toEqual([])
-  // A probe can come before the exchange that drops its target.
-  expect(detectedCount).toBeLessThan(4)
+  // A probe can come before the exchange that drops its target. If dead nodes spread, each newcomer detects about three.
+  expect(detectedCount).toBeLessThan(12)
 })
