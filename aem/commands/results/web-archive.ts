@@ -6,7 +6,7 @@ import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 import { readActionRequest, shortId } from '../../client/index.ts'
 import { isSafeName } from '../../data/disk/index.ts'
-import { FileDecoder, FILES_PER_REQUEST_MAX, listResults, staysInside } from '../../data/results/index.ts'
+import { type FileReader, FILES_PER_REQUEST_MAX, listResults, staysInside } from '../../data/results/index.ts'
 import type { FileEntry, ResultEntry, ResultSource } from '../../data/results/index.ts'
 import { forViewing } from '../arguments.ts'
 import { findPlan } from './plan.ts'
@@ -81,20 +81,20 @@ async function addFiles(pack: Pack, sourceOf: SourceOf, batch: readonly Member<F
   const [first] = batch
   if (!first) return
   const files = batch.map(({ unit: { unitId }, entry: { name, bytes } }) => ({ unitId, name, bytes }))
-  const decoder = new FileDecoder(sourceOf(first.runId).read({ node: first.unit.node, replica: first.replica, files }))
+  const reader = sourceOf(first.runId).read({ node: first.unit.node, replica: first.replica, files })
   try {
     for (const { entry, path } of batch) {
       const mtime = new Date(Math.max(0, Math.min(entry.mtimeMs, MTIME_MS_MAX)))
-      await pipeline(readWhole(decoder, entry), pack.entry({ name: path, size: entry.bytes, mode: entry.mode, mtime }))
+      await pipeline(readWhole(reader, entry), pack.entry({ name: path, size: entry.bytes, mode: entry.mode, mtime }))
     }
   } finally {
-    await decoder.close()
+    await reader.close()
   }
 }
 
-async function* readWhole(decoder: FileDecoder, { name, bytes }: FileEntry): AsyncGenerator<Uint8Array, void, void> {
+async function* readWhole(reader: FileReader, { name, bytes }: FileEntry): AsyncGenerator<Uint8Array, void, void> {
   let leftBytes = bytes
-  for await (const chunk of decoder.file(bytes)) {
+  for await (const chunk of reader.file(bytes)) {
     leftBytes -= chunk.length
     yield chunk
   }

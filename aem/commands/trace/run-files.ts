@@ -4,7 +4,7 @@ import { encode } from 'cborg'
 import { RoostError } from '../../../overlay/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { SEND_FOLDER_ACTION } from '../../data/folders/index.ts'
-import { digestOf, FileDecoder, Journal, listResults } from '../../data/results/index.ts'
+import { digestOf, singleFile, Journal, listResults } from '../../data/results/index.ts'
 import {
   earlierJobFor,
   isInPlace,
@@ -103,7 +103,7 @@ async function writtenBy(context: CommandContext, id: string): Promise<Written> 
       const { sha256: content, bytes, mode } = entry
       if (content === undefined) throw new RoostError('RESULTS_UNAVAILABLE', `${name} is only on a machine that is off`)
       const request = { node: unit.node, replica, files: [{ unitId: unit.unitId, name: entry.name, bytes }] }
-      const read = (): AsyncIterable<Uint8Array> => new FileDecoder(source.read(request)).single(bytes)
+      const read = (): AsyncIterable<Uint8Array> => singleFile(source.read(request), bytes)
       written.set(name, { version: { content, bytes, mode, read }, base })
     }
   }

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import type { CommandContext, MemberContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
-import { FileDecoder, listResults } from '../../data/results/index.ts'
+import { singleFile, listResults } from '../../data/results/index.ts'
 import { loadResultFiles } from '../results/index.ts'
 import { ReplyStream } from './reply-stream.ts'
 import type { DownloadReply, DownloadRequest, JobFiles } from './schemas.ts'
@@ -46,9 +46,9 @@ export async function readFile(client: CommandContext, job: string, name: string
       })
     )
   const { unit, replica, entry } = found
-  const frames = source.read({ node: unit.node, replica, files: [{ unitId: unit.unitId, name, bytes: entry.bytes }] })
+  const reader = source.read({ node: unit.node, replica, files: [{ unitId: unit.unitId, name, bytes: entry.bytes }] })
   const reply = new ReplyStream(client.signal)
-  reply.endWith(copy(new FileDecoder(frames).single(entry.bytes), reply))
+  reply.endWith(copy(singleFile(reader, entry.bytes), reply))
   await reply.hasMore()
   return reply.response('application/octet-stream')
 }

@@ -12,7 +12,7 @@ import {
   type StagedFile,
 } from './destination.ts'
 import type { FileEntry, LinkEntry } from './entries.ts'
-import { FileDecoder } from './frames.ts'
+import { whyUnreadable, type FileReader } from './frames.ts'
 import {
   FILES_PER_REQUEST_MAX,
   inBatches,
@@ -180,27 +180,30 @@ class Downloader implements Download {
     if (this.#diskFull) return
     const [{ replica, unit }] = batch
     const files = batch.map((one) => ({ unitId: one.unit.unitId, name: one.entry.name, bytes: one.entry.bytes }))
-    const decoder = new FileDecoder(this.#source.read({ node: unit.node, replica, files }))
+    const reader = this.#source.read({ node: unit.node, replica, files })
     let broken: RoostError | undefined
     for (const target of batch) {
       if (this.#diskFull) break
-      if (!broken) await this.#receive(decoder, target).catch((thrown: unknown) => (broken = asRoostError(thrown)))
+      if (!broken) await this.#receive(reader, target).catch((thrown: unknown) => (broken = asRoostError(thrown)))
       if (broken) this.#fail(target, broken)
     }
-    await decoder.close()
+    await reader.close()
   }
 
   /** Receives one file. Throws only if the stream is broken. */
-  async #receive(decoder: FileDecoder, target: Target<FileEntry>): Promise<void> {
+  async #receive(reader: FileReader, target: Target<FileEntry>): Promise<void> {
     const file = this.#destination.receive(target.name, target.entry)
     let hasArrived = false
     try {
-      const failure = await decoder.next(target.entry.bytes, (chunk) => {
+      for await (const chunk of reader.file(target.entry.bytes)) {
         file.write(chunk)
         this.#options.onProgress?.((this.#doneBytes += chunk.length), this.#totalBytes)
-      })
-      if (failure !== undefined) this.#fail(target, new RoostError('TRANSFER_FAILED', failure, { hint: RETRY_HINT }))
-      else hasArrived = this.#finish(target, file)
+      }
+      hasArrived = this.#finish(target, file)
+    } catch (thrown) {
+      const reason = whyUnreadable(thrown)
+      if (reason === undefined) throw thrown
+      this.#fail(target, new RoostError('TRANSFER_FAILED', reason, { hint: RETRY_HINT }))
     } finally {
       if (!hasArrived) file.discard()
     }

@@ -16,6 +16,11 @@ export function unreadableFile(reason: string): RoostError {
   return new RoostError('RESULTS_UNAVAILABLE', `cannot read the file: ${reason}`, { data: { unreadable: reason } })
 }
 
+/** Returns the reason of an error from `unreadableFile`, and undefined for any other. */
+export function whyUnreadable(thrown: unknown): string | undefined {
+  return asRoostError(thrown).data?.['unreadable'] as string | undefined
+}
+
 /**
  * Encodes files as frames. Small files share a chunk, and an unreadable file does not affect the others. A `Reference`
  * stands for that many bytes of a file, and is passed on in their place. An error for which `reasonOf` returns
@@ -65,11 +70,27 @@ export function relayFiles<File>(
   files: Iterable<File>,
   read: (file: File) => AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void, void> {
-  return encodeFiles(files, read, (thrown) => asRoostError(thrown).data?.['unreadable'] as string | undefined)
+  return encodeFiles(files, read, whyUnreadable)
+}
+
+/** The files of one request, which must be read in order, each to its end. */
+export interface FileReader {
+  /** Yields the next file. After any error but `unreadableFile`, such as more than `bytesMax`, no file follows. */
+  file(bytesMax: number): AsyncIterable<Uint8Array>
+  close(): Promise<void>
+}
+
+/** Yields the only file of a request, and closes the reader. */
+export async function* singleFile(reader: FileReader, bytesMax: number): AsyncGenerator<Uint8Array, void, void> {
+  try {
+    yield* reader.file(bytesMax)
+  } finally {
+    await reader.close()
+  }
 }
 
 /** Decodes an untrusted stream of frames, holding one chunk at a time. */
-export class FileDecoder {
+export class FileDecoder implements FileReader {
   readonly #chunks: AsyncIterator<Uint8Array>
   #rest: Uint8Array = new Uint8Array()
 
@@ -77,36 +98,20 @@ export class FileDecoder {
     this.#chunks = chunks[Symbol.asyncIterator]()
   }
 
-  /**
-   * Passes the next file to `write`. Returns the sender's message if it could not read the file. Throws if the stream
-   * is broken or the file exceeds `bytesMax`.
-   */
-  async next(bytesMax: number, write: (chunk: Uint8Array) => void): Promise<string | undefined> {
-    for (let left = bytesMax; ;) {
-      const length = await this.#nextFrame(left)
-      if (typeof length !== 'number') return length
-      left -= length
-      await this.#copy(length, write)
-    }
-  }
-
-  /** Yields the next file. Throws `RESULTS_UNAVAILABLE` if the sender could not read it. */
   async *file(bytesMax: number): AsyncGenerator<Uint8Array, void, void> {
     for (let left = bytesMax; ;) {
-      const frame = await this.#nextFrame(left)
-      if (frame === undefined) return
-      if (typeof frame === 'string') throw unreadableFile(frame)
-      left -= frame
-      for (let at = 0; at < frame; at += CHUNK_BYTES) yield await this.#take(Math.min(CHUNK_BYTES, frame - at))
-    }
-  }
-
-  /** Yields the only file in the stream, and closes it. */
-  async *single(bytesMax: number): AsyncGenerator<Uint8Array, void, void> {
-    try {
-      yield* this.file(bytesMax)
-    } finally {
-      await this.close()
+      const header = await this.#read(HEADER_BYTES)
+      const [type, length] = [header[0], header.readUInt32BE(1)]
+      if (type === END && length === 0) return
+      if (type === FAILED && length <= MESSAGE_BYTES_MAX) throw unreadableFile(String(await this.#read(length)))
+      if (type !== DATA || length > left)
+        throw new RoostError('MESSAGE_MALFORMED', 'the node sent data that does not match its file list')
+      for (const end = left - length; left > end;) {
+        while (this.#rest.length === 0) await this.#fill()
+        const data = this.#take(left - end)
+        left -= data.length
+        yield data
+      }
     }
   }
 
@@ -114,35 +119,26 @@ export class FileDecoder {
     await this.#chunks.return?.()
   }
 
-  /** Returns the length of the data that follows, the sender's error message, or undefined at the end of a file. */
-  async #nextFrame(bytesMax: number): Promise<number | string | undefined> {
-    const header = await this.#take(HEADER_BYTES)
-    const [type, length] = [header[0], header.readUInt32BE(1)]
-    if (type === END && length === 0) return undefined
-    if (type === FAILED && length <= MESSAGE_BYTES_MAX) return (await this.#take(length)).toString()
-    if (type !== DATA || length > bytesMax)
-      throw new RoostError('MESSAGE_MALFORMED', 'the node sent data that does not match its file list')
-    return length
-  }
-
-  async #take(length: number): Promise<Buffer> {
-    const parts: Uint8Array[] = []
-    await this.#copy(length, (chunk) => parts.push(chunk))
-    const [first] = parts
-    return first?.length === length ? Buffer.from(first.buffer, first.byteOffset, length) : Buffer.concat(parts)
-  }
-
-  async #copy(length: number, write: (chunk: Uint8Array) => void): Promise<void> {
-    for (let left = length; left > 0;) {
-      if (this.#rest.length === 0) {
-        const { done, value } = await this.#chunks.next()
-        if (done) throw new RoostError('CONNECTION_LOST', 'the connection closed before all files had arrived')
-        this.#rest = value
-      }
-      const part = this.#rest.subarray(0, left)
-      this.#rest = this.#rest.subarray(part.length)
-      left -= part.length
-      write(part)
+  async #read(length: number): Promise<Buffer> {
+    const bytes = Buffer.allocUnsafe(length)
+    for (let at = 0; at < length;) {
+      if (this.#rest.length === 0) await this.#fill()
+      const part = this.#take(length - at)
+      bytes.set(part, at)
+      at += part.length
     }
+    return bytes
+  }
+
+  #take(lengthMax: number): Uint8Array {
+    const part = this.#rest.subarray(0, lengthMax)
+    this.#rest = this.#rest.subarray(part.length)
+    return part
+  }
+
+  async #fill(): Promise<void> {
+    const { done, value } = await this.#chunks.next()
+    if (done) throw new RoostError('CONNECTION_LOST', 'the connection closed before all files had arrived')
+    this.#rest = value
   }
 }

@@ -23,7 +23,7 @@ export { byName, EntryList, jsonPieces, sortEntries, type ResultEntries } from '
 export { readRange, sha256Of } from './file-io.ts'
 export { lockForFetch } from './fetch-lock.ts'
 export { FilePrefix } from './file-prefix.ts'
-export { encodeFiles, FileDecoder, relayFiles } from './frames.ts'
+export { encodeFiles, FileDecoder, relayFiles, singleFile, whyUnreadable, type FileReader } from './frames.ts'
 export { Journal, uploadOf, type Fetch } from './journal.ts'
 export {
   directoryIdentityOf,

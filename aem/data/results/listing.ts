@@ -1,6 +1,7 @@
 import { asRoostError, errorFromRecord, RoostError, Semaphore, type PeerId } from '../../../overlay/index.ts'
 import { parseElementId, parseUnitId, type UnitId } from '../../protocol/index.ts'
 import type { ListLine, ResultEntry, Selection } from './entries.ts'
+import type { FileReader } from './frames.ts'
 
 export const UNITS_PER_REQUEST_MAX = 250
 export const FILES_PER_REQUEST_MAX = 1_000
@@ -37,8 +38,7 @@ export interface FileRequest {
 /** Gives access to the results of one job. */
 export interface ResultSource {
   list(request: ListRequest): AsyncIterable<ListLine>
-  /** Streams files in the format of frames.ts. */
-  read(request: FileRequest): AsyncIterable<Uint8Array>
+  read(request: FileRequest): FileReader
 }
 
 export interface ListedEntry<Entry extends ResultEntry = ResultEntry> {

@@ -11,6 +11,8 @@ import {
   elementOf,
   PagedListing,
   type ListedEntry,
+  FileDecoder,
+  type FileRequest,
   type ResultSource,
   type ResultUnit,
 } from '../../data/results/index.ts'
@@ -143,11 +145,12 @@ async function listAsWritten(
   { jobIds, outlines }: Chain,
 ): Promise<Listed> {
   const later = jobIds.slice(jobIds.indexOf(call.jobId) + 1)
+  async function* readFrames(request: FileRequest): AsyncGenerator<Uint8Array, void, void> {
+    yield* await router.read(request, call)
+  }
   const source: ResultSource = {
     list: (request) => router.list(request, call),
-    async *read(request) {
-      yield* await router.read(request, call)
-    },
+    read: (request) => new FileDecoder(readFrames(request)),
   }
   const unitsOf = (id: JobId): Promise<ResultUnit[]> => plans.unitsOf(id, call.signal)
   const started = await unitsOf(call.jobId)

@@ -1,6 +1,6 @@
 import type { HttpResponse } from '../../../lib/http/index.ts'
 import { asRoostError, errorFromRecord, RoostError, type PeerId } from '../../../overlay/index.ts'
-import { FileDecoder, type ListLine, type ResultEntry } from '../../data/results/index.ts'
+import { FileDecoder, singleFile, type ListLine, type ResultEntry } from '../../data/results/index.ts'
 import { HoldersDown, type SandboxSource } from '../../execution/index.ts'
 import { sandboxFileOf, type SandboxFile, type UnitId, type UnitOrder } from '../../protocol/index.ts'
 import { encodeStatement } from '../http/index.ts'
@@ -66,7 +66,7 @@ export class SandboxFiles {
     async function* read(): AsyncGenerator<Uint8Array, void, void> {
       try {
         const frames = await router.read({ node, replica, files: [{ unitId, name, bytes }] }, call)
-        yield* new FileDecoder(frames).single(bytes)
+        yield* singleFile(new FileDecoder(frames), bytes)
       } catch (cause) {
         // The next request finds the file again, wherever it is by then.
         throw new Error(asRoostError(cause).message, { cause })

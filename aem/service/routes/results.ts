@@ -2,7 +2,7 @@ import { z } from '@hono/zod-openapi'
 import { createRouter, json, jsonBody, route } from '../../../lib/http/routes/index.ts'
 import { LOCAL_OR_PEER, RoostError } from '../../../overlay/index.ts'
 import { isJobId, submittedIdOf, type JobId } from '../../protocol/index.ts'
-import { FileDecoder } from '../../data/results/index.ts'
+import { FileDecoder, singleFile } from '../../data/results/index.ts'
 import { encodePieces, HOLDS_HEADER, PIECES_TYPE, type Piece } from '../folders/index.ts'
 import {
   attemptQuerySchema,
@@ -144,7 +144,7 @@ export function resultRoutes({ results }: RouteHandlers) {
       const call = { ...requestOf(context), jobId: fullId(context.req.valid('param')) }
       results.held.requireSigned(call)
       const frames = await results.router.read({ node, replica, files: [file] }, call)
-      return stream(context, OCTETS, await started(new FileDecoder(frames).single(file.bytes)))
+      return stream(context, OCTETS, await started(singleFile(new FileDecoder(frames), file.bytes)))
     })
     .openapi(routes.flush, async (context) =>
       context.json({ pendingCount: await results.flush(fullId(context.req.valid('param')), requestOf(context)) }, 200),

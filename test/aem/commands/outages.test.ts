@@ -1,8 +1,9 @@
+import { text } from 'node:stream/consumers'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { resumingReads } from '../../../aem/commands/results/resumed-files.ts'
 import { watchJob } from '../../../aem/commands/results/watch.ts'
-import { encodeFiles, FileDecoder } from '../../../aem/data/results/index.ts'
+import { encodeFiles, whyUnreadable } from '../../../aem/data/results/index.ts'
 import type { CommandContext } from '../../../overlay/contract/index.ts'
 import { RoostError } from '../../../overlay/index.ts'
 
@@ -146,13 +147,12 @@ describe('a download', () => {
       })
       yield Buffer.concat(await Array.fromAsync(frames)).subarray(0, bytes)
     })
-    const files = textsAt(0).map((text, at) => ({ unitId: 'unit', name: String(at), bytes: text.length }))
-    const decoder = new FileDecoder(read({ node: 'worker', replica: 'worker', files }))
+    const files = textsAt(0).map(({ length }, at) => ({ unitId: 'unit', name: String(at), bytes: length }))
+    const reader = read({ node: 'worker', replica: 'worker', files })
     const received: string[] = []
     for (const { bytes } of files) {
-      const chunks: Uint8Array[] = []
-      const failure = await settle(decoder.next(bytes, (chunk) => chunks.push(chunk)))
-      received.push(failure ?? String(Buffer.concat(chunks)))
+      const reading = text(reader.file(bytes)).catch((thrown) => whyUnreadable(thrown) ?? Promise.reject(thrown))
+      received.push(await settle(reading))
     }
     return received
   }

@@ -2,13 +2,13 @@ import { execFileSync } from 'node:child_process'
 import { buffer } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { packResults } from '../../../aem/commands/results/web-archive.ts'
-import { encodeFiles } from '../../../aem/data/results/index.ts'
+import { encodeFiles, FileDecoder } from '../../../aem/data/results/index.ts'
 
 const file = (name: string, bytes: number) => ({ type: 'file', name, bytes, mode: 0o755, mtimeMs: 0 })
 
 function pack(entries: readonly { name: string }[], read: (file: { name: string }) => AsyncIterable<Uint8Array>) {
   const members = entries.map((entry) => ({ entry, path: entry.name, replica: 'a', unit: { node: 'a' } }))
-  return packResults(() => ({ read: ({ files }) => encodeFiles(files, read) }), members as never)
+  return packResults(() => ({ read: ({ files }) => new FileDecoder(encodeFiles(files, read)) }), members as never)
 }
 
 async function* readName({ name }: { name: string }): AsyncGenerator<Uint8Array> {

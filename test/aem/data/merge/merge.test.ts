@@ -20,6 +20,7 @@ import {
   byName,
   DisplacedFiles,
   encodeFiles,
+  FileDecoder,
   Journal,
   type Base,
   type Download,
@@ -86,14 +87,16 @@ async function fetch(
   }
   const source: ResultSource = {
     list: () => Readable.from([]),
-    async *read({ files }) {
+    read({ files }) {
       const chunks = encodeFiles(files, ({ unitId, name }) => {
         requested.push(name)
         return Readable.from([
           Buffer.from(elements[parseInt(unitId.slice(27))]!.find((one) => one.name === name)!.text!),
         ])
       })
-      for await (const chunk of chunks) for (const byte of chunk) yield Uint8Array.of(byte)
+      return new FileDecoder(
+        Readable.from(chunks).flatMap((chunk) => Array.from<number>(chunk).map((byte) => Uint8Array.of(byte))),
+      )
     },
   }
   const entries = elements.flatMap((results, at) =>
