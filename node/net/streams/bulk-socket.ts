@@ -24,7 +24,9 @@ const BULK_MS = 2_000
 const OFFSET_BYTES = 8
 /** TLS delivers records of at most 16 KiB. They are joined, because HTTP and web streams have a cost for each piece. */
 const RECORD_BYTES = 16_384
-const SLAB_BYTES = 262_144
+const SLAB_BYTES = 512 * 1024
+/** How long data waits for the rest of a write, which is sure to follow unless the write ends with a full record. */
+const GATHER_MS = 5
 /** How long a closed socket's connection may take to send the rest. */
 const LINGER_MS = 5_000
 
@@ -54,6 +56,7 @@ export class BulkSocket extends StreamSocket {
   #slab: Buffer = Buffer.alloc(0)
   #slabBytes = 0
   #isDeliveryDue = false
+  #gathering: NodeJS.Timeout | undefined
 
   constructor(stream: Stream, peer: PeerId, route: BulkRoute) {
     super(stream, peer)
@@ -179,14 +182,17 @@ export class BulkSocket extends StreamSocket {
     }
     this.#slab.set(data, this.#slabBytes)
     this.#slabBytes += data.length
-    this.#deliverSoon()
+    if (bytes.length < RECORD_BYTES || this.#pieces.length > 0) this.#deliverSoon()
+    else this.#gathering ??= setTimeout(() => this.#deliverSoon(), GATHER_MS)
     return this.#hasRoom
   }
 
   /** Moves the filled part of the slab to the pieces. */
   #closePiece(): void {
-    if (this.#slabBytes > 0) this.#pieces.push(this.#slab.subarray(0, this.#slabBytes))
-    this.#slab = this.#slab.subarray(this.#slabBytes)
+    if (this.#slabBytes === 0) return
+    this.#pieces.push(this.#slab.subarray(0, this.#slabBytes))
+    // The reader may free a piece that is a whole slab.
+    this.#slab = this.#slabBytes < this.#slab.length ? this.#slab.subarray(this.#slabBytes) : Buffer.alloc(0)
     this.#slabBytes = 0
   }
 
@@ -202,6 +208,8 @@ export class BulkSocket extends StreamSocket {
 
   /** Delivers after the event loop has read all that the kernel has. */
   #deliverSoon(): void {
+    clearTimeout(this.#gathering)
+    this.#gathering = undefined
     if (this.#isDeliveryDue) return
     this.#isDeliveryDue = true
     setImmediate(() => {

@@ -1,7 +1,8 @@
 import { createServer } from 'node:http'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { buildConnector, Pool, Response as UndiciResponse } from 'undici'
+import type { Readable } from 'node:stream'
+import type { buildConnector, Pool } from 'undici'
 import { RoostError } from '../../../overlay/index.ts'
 import type { PeerId } from '../../../overlay/index.ts'
 import type { Fetch } from '../../../overlay/contract/index.ts'
@@ -34,6 +35,11 @@ const STALLED_MS = 600_000
 const SWEEP_MS = 5_000
 /** How long the client keeps an idle stream open. */
 const IDLE_MS = 5_000
+
+/** The statuses for which a `Response` must not have a body. */
+const BODILESS = new Set([204, 205, 304])
+/** The headers that a forwarded request may have from its own connection. */
+const CONNECTION_HEADERS = new Set(['host', 'connection', 'transfer-encoding'])
 
 /** Counts a rejected request against a peer. */
 type Penalize = (peer: PeerId, protocol: string, reason: string) => void
@@ -152,38 +158,32 @@ export class HttpClient {
   readonly #pools = new Map<PeerId, Pool>()
   /** The errors that ended open streams. The peer may have acted on a request, whatever such an error claims. */
   readonly #streamErrors = new WeakSet<Error>()
+  /** Frees the stream of a response that its caller has dropped unread. */
+  readonly #abandoned = new FinalizationRegistry<WeakRef<Readable>>((source) => source.deref()?.destroy())
   #isStopped = false
 
   constructor(dependencies: HttpClientDependencies) {
     this.#dependencies = dependencies
   }
 
-  /** Returns a standard `fetch` that sends its requests to one peer. */
+  /**
+   * Returns a `fetch` that sends its requests to one peer. It follows no redirects and decodes no content. undici's own
+   * `fetch` would add a copy and two streams to each body.
+   */
   fetchFrom(peer: PeerId): Fetch {
     return async (input, init) => {
-      const request = new Request(input, init)
-      const url = new URL(request.url)
+      const { path, method, headers, body, signal } = outgoingOf(input, init)
       try {
         // Imported lazily, because many nodes never send HTTP requests to peers.
         const undici = await import('undici')
-        // undici would cancel the body, and a form's stream then throws an uncatchable error.
-        request.signal.throwIfAborted()
-        const response = await undici.fetch(`${ORIGIN}${url.pathname}${url.search}`, {
-          method: request.method,
-          headers: [...request.headers],
-          // The types differ, but the global Request and undici both use Node's ReadableStream.
-          body: request.body as never,
-          ...(request.body !== null && { duplex: 'half' }),
-          redirect: 'manual',
-          signal: request.signal,
-          dispatcher: this.#pool(peer, undici.Pool),
-        })
-        const { status, statusText } = response
-        const headers = new Headers([...response.headers])
-        return new Response(response.body && this.#bodyOf(peer, request, response), { status, statusText, headers })
+        signal?.throwIfAborted()
+        const reply = await this.#pool(peer, undici.Pool).request({ path, method, headers, body, signal })
+        const hasBody = method !== 'HEAD' && !BODILESS.has(reply.statusCode)
+        const content = this.#bodyOf(peer, reply.body, signal)
+        return new Response(hasBody ? content : null, { status: reply.statusCode, headers: pairsOf(reply.headers) })
       } catch (thrown) {
         this.#dependencies.counters.add('http_failed_requests')
-        throw this.#failure(peer, thrown, request.signal)
+        throw this.#failure(peer, thrown, signal)
       }
     }
   }
@@ -205,26 +205,24 @@ export class HttpClient {
     await Promise.all(pools.map((pool) => pool.destroy()))
   }
 
-  /**
-   * Returns a body that keeps its request and response alive. If they were garbage-collected, the request's signal would
-   * stop working, and undici would cancel a body that has no reader yet, which then reads as complete and empty.
-   */
-  #bodyOf(peer: PeerId, request: Request, response: UndiciResponse): ReadableStream<Uint8Array> {
-    let reader: ReadableStreamDefaultReader<Uint8Array> | undefined
-    // An abandoned body stays unlocked, so that undici frees its stream.
-    const open = (): NonNullable<typeof reader> => (reader ??= (response.body as ReadableStream).getReader())
+  #bodyOf(peer: PeerId, source: Readable, signal: AbortSignal | null): ReadableStream<Uint8Array> {
+    const chunks: AsyncIterator<Buffer> = source[Symbol.asyncIterator]()
+    // The next read reports the error.
+    source.on('error', () => {})
     const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
       try {
-        const { done, value } = await open().read()
+        const { done, value } = await chunks.next()
         if (done) controller.close()
-        else controller.enqueue(value)
+        else controller.enqueue(new Uint8Array(value.buffer, value.byteOffset, value.length))
       } catch (cause) {
-        if (request.signal.aborted) throw cause
+        if (signal?.aborted) throw cause
         const message = `lost the connection to ${this.#dependencies.peerName(peer)}`
         throw new RoostError('CONNECTION_LOST', message, { cause, certain: false })
       }
     }
-    return new ReadableStream({ pull, cancel: (reason) => open().cancel(reason) }, { highWaterMark: 0 })
+    const body = new ReadableStream({ pull, cancel: () => void source.destroy() }, { highWaterMark: 0 })
+    this.#abandoned.register(body, new WeakRef(source))
+    return body
   }
 
   #pool(peer: PeerId, PoolClass: typeof Pool): Pool {
@@ -260,9 +258,9 @@ export class HttpClient {
     })
   }
 
-  #failure(peer: PeerId, thrown: unknown, signal: AbortSignal): RoostError {
+  #failure(peer: PeerId, thrown: unknown, signal: AbortSignal | null): RoostError {
     const name = this.#dependencies.peerName(peer)
-    if (signal.aborted)
+    if (signal?.aborted)
       return new RoostError('CANCELLED', `the request to ${name} was cancelled`, { cause: thrown, certain: false })
     for (let cause = thrown; cause instanceof Error; cause = cause.cause) {
       if (!(cause instanceof RoostError)) continue
@@ -271,6 +269,30 @@ export class HttpClient {
     }
     return new RoostError('CONNECTION_LOST', `no response from ${name}`, { cause: thrown, certain: false })
   }
+}
+
+/** Normalises the arguments of `fetch`. Text and bytes are sent as they are, with their length. */
+function outgoingOf(input: Parameters<Fetch>[0], init: RequestInit = {}) {
+  const { body, signal } = init
+  // A `Request` would copy the bytes.
+  const request = new Request(input, body instanceof Uint8Array ? { ...init, body: null } : init)
+  const isWhole = body instanceof Uint8Array || typeof body === 'string'
+  const { pathname, search } = new URL(request.url)
+  const headers = [...request.headers].filter(([name]) => !CONNECTION_HEADERS.has(name)).flat()
+  return {
+    path: pathname + search,
+    method: request.method,
+    headers,
+    // undici takes any async iterable. Cancelling the stream of a form would throw an uncatchable error.
+    body: isWhole ? body : ((request.body?.values({ preventCancel: true }) ?? null) as never),
+    signal: signal ?? (input instanceof Request ? input.signal : null),
+  }
+}
+
+function pairsOf(headers: Record<string, string | string[] | undefined>): [string, string][] {
+  return Object.entries(headers).flatMap(([name, values = []]) =>
+    [values].flat().map((value): [string, string] => [name, value]),
+  )
 }
 
 /** Recognises HTTP parse errors, other than a request that was truncated by a lost connection. */

@@ -74,6 +74,13 @@ describe('HTTP between nodes', () => {
     await expect(reader.read()).rejects.toMatchObject({ name: 'AbortError' })
   })
 
+  test('ends a response that its caller has dropped unread', async () => {
+    let isClosed = false
+    const { fetch } = await pair((_request, response) => response.on('close', () => (isClosed = true)).write('begun'))
+    await fetch('http://x/').then(({ status }) => status)
+    await until('the server to notice', () => collectGarbage().then(() => isClosed))
+  })
+
   test('reports a body that breaks off as a lost connection', async () => {
     const hasArrived = Promise.withResolvers<void>()
     const { fetch } = await pair((_request, response) => {
