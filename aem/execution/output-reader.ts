@@ -1,6 +1,7 @@
-import { watch } from 'node:fs'
+import { fstatSync, watch } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
 import { diskError } from '../data/disk/index.ts'
+import { readRange } from '../data/results/index.ts'
 import { requireKept } from './output-rotation.ts'
 
 export interface ReadOutputOptions {
@@ -11,7 +12,8 @@ export interface ReadOutputOptions {
   readonly signal: AbortSignal
 }
 
-const CHUNK_BYTES = 64 * 1024
+/** How long further changes go unwatched after one, so that a program's many small writes are read and sent together. */
+const GATHER_MS = 20
 /** The polling interval, for file systems on which a watch misses changes. */
 const POLL_MS = 500
 
@@ -56,13 +58,14 @@ async function* follow(file: string, options: ReadOutputOptions): AsyncGenerator
       // Capture both before reading, so that no write before the end or since the last read is missed.
       const isLastRead = changes.haveEnded
       const next = changes.next()
-      const { bytesRead, buffer } = await handle.read(new Uint8Array(CHUNK_BYTES), 0, CHUNK_BYTES, position)
-      if (bytesRead > 0) {
-        if (buffer.subarray(0, bytesRead).includes(0)) await requireKept(file, position)
-        position += bytesRead
-        yield buffer.subarray(0, bytesRead)
-      } else if (isLastRead) return
-      else await next
+      for await (const chunk of readRange(handle.fd, position, fstatSync(handle.fd).size)) {
+        if (signal.aborted) return
+        if (chunk.includes(0)) await requireKept(file, position)
+        position += chunk.length
+        yield chunk
+      }
+      if (isLastRead) return
+      await next
     }
   } finally {
     changes.close()
@@ -73,13 +76,16 @@ async function* follow(file: string, options: ReadOutputOptions): AsyncGenerator
 /** Signals that a file may have changed or that its writer has finished. */
 export class Changes {
   haveEnded: boolean
-  readonly #watcher: { close(): void } | undefined
+  readonly #file: string
+  #watcher: { close(): void } | undefined
+  #gathering: NodeJS.Timeout | undefined
   readonly #timer: NodeJS.Timeout
   #wake: () => void = () => {}
 
   constructor(file: string, untilEnded: Promise<void> | undefined, signal: AbortSignal) {
+    this.#file = file
     this.haveEnded = untilEnded === undefined
-    this.#watcher = this.haveEnded ? undefined : watchQuietly(file, () => this.#wake())
+    if (!this.haveEnded) this.#watch()
     this.#timer = setInterval(() => this.#wake(), POLL_MS)
     const end = (): void => {
       this.haveEnded = true
@@ -98,7 +104,18 @@ export class Changes {
 
   close(): void {
     clearInterval(this.#timer)
+    clearTimeout(this.#gathering)
     this.#watcher?.close()
+    this.#wake()
+  }
+
+  #watch(): void {
+    this.#watcher = watchQuietly(this.#file, () => {
+      this.#watcher?.close()
+      this.#gathering = setTimeout(() => this.#watch(), GATHER_MS)
+      this.#wake()
+    })
+    // The file may have changed while it was not watched.
     this.#wake()
   }
 }

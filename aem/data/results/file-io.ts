@@ -1,13 +1,15 @@
 import { createHash } from 'node:crypto'
 import { read, readSync } from 'node:fs'
 import { promisify } from 'node:util'
+import { countBufferGarbage } from '../../../lib/common/index.ts'
 
 /**
  * Results are often thousands of small files. A trip through the thread pool costs far more than the system call that
  * it makes, so small operations are synchronous, and loops yield to the event loop through a `TimeSlice`.
  */
 
-export const CHUNK_BYTES = 256 * 1024
+/** Each chunk passes a dozen streams and generators on its way to a user, which cost as much as moving 100 KiB. */
+export const CHUNK_BYTES = 512 * 1024
 
 const readAsync = promisify(read)
 
@@ -21,6 +23,7 @@ export async function* readRange(fd: number, start: number, end: number): AsyncG
         : (await readAsync(fd, buffer, 0, buffer.length, position)).bytesRead
     if (count === 0) return
     position += count
+    countBufferGarbage(count)
     yield buffer.subarray(0, count)
   }
 }

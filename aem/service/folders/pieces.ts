@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { BlockEncoder, readBlocks } from '../../../lib/common/streams/index.ts'
-import { free, RoostError, shape, type ShapeOf } from '../../../overlay/index.ts'
+import { RoostError, shape, type ShapeOf } from '../../../overlay/index.ts'
 import { OUTPUT_STREAMS } from '../../protocol/index.ts'
 import { CHUNK_BYTES, cutChunks, sha256Of, TimeSlice, UNCUT_BYTES_MAX } from '../../data/folders/index.ts'
 import type { InputChunks } from './input-chunks.ts'
@@ -16,7 +16,7 @@ export const PIECES_TYPE = 'application/vnd.roost.pieces'
 /** The request header in which a daemon says that it has the job's `inputs`, or can keep the unit's `backup`. */
 export const HOLDS_HEADER = 'roost-holds'
 /** The size to which data is gathered. Each block costs a task of the thread pool and a write. */
-export const PIECE_BYTES = 256 * 1024
+export const PIECE_BYTES = 512 * 1024
 
 const content = { length: shape.integer(0, CHUNK_BYTES), crc: shape.integer() }
 const header = shape.union({
@@ -31,19 +31,16 @@ export type Piece = Uint8Array | Reference
 /** Encodes pieces, each as soon as it arrives. Cancelling the result cancels `pieces`. */
 export function encodePieces(pieces: ReadableStream<Piece>): ReadableStream<Uint8Array> {
   const encoder = new BlockEncoder()
-  const encode = async (head: ShapeOf<typeof header>, ...data: Uint8Array[]): Promise<Uint8Array> => {
-    const parts = await encoder.encode([Buffer.from(JSON.stringify(head)), ...data])
-    const block = Buffer.concat(parts)
-    parts.forEach(free)
-    return block
-  }
+  const encode = (head: ShapeOf<typeof header>, ...data: Uint8Array[]): Promise<Uint8Array[]> =>
+    encoder.encode([Buffer.from(JSON.stringify(head)), ...data])
   return pieces.pipeThrough(
     new TransformStream<Piece, Uint8Array>({
       async transform(piece, blocks) {
-        if (!(piece instanceof Uint8Array)) return blocks.enqueue(await encode(piece))
+        const send = (block: readonly Uint8Array[]): void => block.forEach((part) => blocks.enqueue(part))
+        if (!(piece instanceof Uint8Array)) return send(await encode(piece))
         for (let at = 0; at < piece.length; at += 2 * PIECE_BYTES) {
           const data = piece.subarray(at, at + 2 * PIECE_BYTES)
-          blocks.enqueue(await encode({ type: 'data', length: data.length, crc: crc32(data) }, data))
+          send(await encode({ type: 'data', length: data.length, crc: crc32(data) }, data))
         }
       },
     }),

@@ -16,6 +16,8 @@ export const BLOCK_PARTS_MAX = 500
 export const EMPTY_BLOCK: Uint8Array = new Uint8Array(8)
 
 const COMPRESSED_BYTES_MIN = 1024
+/** Copying this much costs less than a write of its own. */
+const COPIED_BYTES_MAX = 128 * 1024
 /**
  * The share of a block that compression must save. On a fast link, it must cost less CPU time than encrypting and
  * copying the saved bytes would. A slow link leaves time to spare.
@@ -42,17 +44,23 @@ export class BlockEncoder {
 
   /** Returns a block in pieces, which may share memory with `parts`. */
   async encode(parts: readonly Uint8Array[]): Promise<Uint8Array[]> {
-    const payload = await this.#compress(parts.length === 1 ? parts[0]! : Buffer.concat(parts))
-    const numbers = [payload.length, parts.length, ...parts.map(({ length }) => length)]
+    const sizes = parts.map(({ length }) => length)
+    const bytes = sizes.reduce((sum, size) => sum + size, 0)
+    this.#skipBytes -= bytes
+    const isTried = bytes >= COMPRESSED_BYTES_MIN && this.#skipBytes < 0
+    const packed = isTried ? await this.#compress(parts.length === 1 ? parts[0]! : Buffer.concat(parts)) : undefined
+    const numbers = [packed?.length ?? bytes, parts.length, ...sizes]
     const header = Buffer.allocUnsafe(4 * numbers.length)
     numbers.forEach((number, at) => header.writeUInt32BE(number, 4 * at))
-    this.#sentBytes += payload.length
-    return [header, payload]
+    this.#sentBytes += packed?.length ?? bytes
+    const payload = packed ? [packed] : parts
+    const isLastLarge = (payload.at(-1)?.length ?? 0) > COPIED_BYTES_MAX
+    if (isLastLarge) return [Buffer.concat([header, ...payload.slice(0, -1)]), payload.at(-1)!]
+    return [Buffer.concat([header, ...payload])]
   }
 
-  async #compress(plain: Uint8Array): Promise<Uint8Array> {
-    this.#skipBytes -= plain.length
-    if (plain.length < COMPRESSED_BYTES_MIN || this.#skipBytes >= 0) return plain
+  /** Returns undefined if compression does not pay. */
+  async #compress(plain: Uint8Array): Promise<Uint8Array | undefined> {
     const params = { [constants.ZSTD_c_compressionLevel]: 1 }
     // An output buffer with room to spare lets one task of the thread pool do all the work.
     const packed = await promisify(zstdCompress)(plain, { params, chunkSize: plain.length + 1024 })
@@ -60,7 +68,7 @@ export class BlockEncoder {
     const pays = packed.length <= plain.length * (1 - SAVING_MIN[isSlow ? 'slow' : 'fast'])
     this.#backoffBytes = pays ? 0 : Math.min(2 * this.#backoffBytes + plain.length, SKIPPED_BYTES_MAX)
     this.#skipBytes = this.#backoffBytes
-    const payload = pays ? Buffer.from(packed) : plain
+    const payload = pays ? Buffer.from(packed) : undefined
     freeOutput(packed)
     return payload
   }
