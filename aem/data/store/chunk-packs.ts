@@ -33,6 +33,8 @@ interface Place {
   readonly bytes: number
 }
 
+type OpenFile = Disposable & { readonly fd: number }
+
 interface Index {
   /** The size of each pack's content, by path. */
   readonly packs: Map<string, number>
@@ -47,6 +49,7 @@ export class ChunkPacks {
   readonly #root: string
   readonly #writeFile: (path: string, data: Uint8Array) => void
   #index: Index = emptyIndex()
+  #reading: { readonly pack: string; readonly file: OpenFile; readonly closing: NodeJS.Immediate } | undefined
 
   constructor(root: string, writeFile: (path: string, data: Uint8Array) => void) {
     this.#root = root
@@ -61,10 +64,25 @@ export class ChunkPacks {
   read(sha256: string): Buffer | undefined {
     const place = this.#loaded.places.get(sha256)
     if (place === undefined) return undefined
-    using file = openIfPresent(place.pack, 'r')
+    const file = this.#openForReading(place.pack)
     if (file) return readAt(file.fd, place.offset, place.bytes)
     this.release()
     return this.read(sha256)
+  }
+
+  /** Opening a pack costs more than reading a small chunk, so it stays open until the event loop turns. */
+  #openForReading(pack: string): OpenFile | undefined {
+    if (this.#reading?.pack === pack) return this.#reading.file
+    this.#closeReading()
+    const file = openIfPresent(pack, 'r')
+    if (file) this.#reading = { pack, file, closing: setImmediate(() => this.#closeReading()) }
+    return file
+  }
+
+  #closeReading(): void {
+    clearImmediate(this.#reading?.closing)
+    this.#reading?.file[Symbol.dispose]()
+    this.#reading = undefined
   }
 
   /** Stores chunks in a new pack. */
@@ -133,6 +151,7 @@ export class ChunkPacks {
 
   /** Frees the memory of the index until it is needed again. */
   release(): void {
+    this.#closeReading()
     this.#index = emptyIndex()
   }
 
@@ -253,7 +272,7 @@ function withName(sha256: string, data: Uint8Array | undefined): NamedChunk[] {
 }
 
 function readAt(fd: number, position: number, bytes: number): Buffer {
-  const buffer = Buffer.allocUnsafeSlow(bytes)
+  const buffer = Buffer.allocUnsafe(bytes)
   return buffer.subarray(0, readSync(fd, buffer, { position }))
 }
 
@@ -261,12 +280,12 @@ function writeAt(fd: number, position: number, data: Uint8Array): void {
   for (let done = 0; done < data.length;) done += writeSync(fd, data, done, data.length - done, position + done)
 }
 
-function openFile(path: string, flags: 'r' | 'r+'): Disposable & { readonly fd: number } {
+function openFile(path: string, flags: 'r' | 'r+'): OpenFile {
   const fd = openSync(path, flags)
   return { fd, [Symbol.dispose]: () => closeSync(fd) }
 }
 
-function openIfPresent(path: string, flags: 'r' | 'r+'): ReturnType<typeof openFile> | undefined {
+function openIfPresent(path: string, flags: 'r' | 'r+'): OpenFile | undefined {
   try {
     return openFile(path, flags)
   } catch (thrown) {

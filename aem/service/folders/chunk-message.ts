@@ -25,24 +25,30 @@ export async function packChunks(chunks: readonly Uint8Array[]): Promise<{ chunk
   return { chunks: [], block: Buffer.concat(await new BlockEncoder().encode(chunks)) }
 }
 
-/** Reads the untrusted CBOR body of a folder request or response. */
-export async function readChunkMessage({ body }: Request | Response): Promise<ChunkMessage> {
-  const parts: Uint8Array[] = []
+/**
+ * Reads the untrusted CBOR body of a folder request or response. `chunks` is the same body without a web stream; see
+ * `RouteBindings`.
+ */
+export async function readChunkMessage(
+  message: Request | Response,
+  chunks?: AsyncIterable<Uint8Array>,
+): Promise<ChunkMessage> {
+  let whole = Buffer.allocUnsafeSlow(Math.min(Number(message.headers.get('content-length')) || 0, MESSAGE_BYTES_MAX))
   let bytes = 0
-  for await (const part of body ?? []) {
-    bytes += part.length
-    if (bytes > MESSAGE_BYTES_MAX)
+  for await (const part of chunks ?? message.body ?? []) {
+    const end = bytes + part.length
+    if (end > MESSAGE_BYTES_MAX)
       throw new RoostError('MESSAGE_TOO_LARGE', `the body exceeds ${MESSAGE_BYTES_MAX} bytes`)
-    parts.push(part)
+    if (end > whole.length) whole = Buffer.concat([whole], Math.min(2 * end, MESSAGE_BYTES_MAX))
+    whole.set(part, bytes)
+    bytes = end
   }
   try {
-    const whole = Buffer.concat(parts)
-    parts.forEach(free)
     // The decoder copies byte strings out of a plain array.
-    const { block, ...message } = chunkMessage(decode(new Uint8Array(whole.buffer, whole.byteOffset, bytes)), 'body')
+    const { block, ...fields } = chunkMessage(decode(new Uint8Array(whole.buffer, whole.byteOffset, bytes)), 'body')
     free(whole)
     const unpacked = block && (await readBlocks([block]).next()).value
-    return unpacked ? { ...message, chunks: unpacked.parts } : message
+    return unpacked ? { ...fields, chunks: unpacked.parts } : fields
   } catch (cause) {
     throw new RoostError('MESSAGE_MALFORMED', 'the body must be `{ statement, chunks }` in CBOR', { cause })
   }

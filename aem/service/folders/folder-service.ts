@@ -126,8 +126,8 @@ export class FolderService implements FolderAccess {
     return missing
   }
 
-  async receive(request: Request, caller: Caller): Promise<void> {
-    const { permit, chunks } = await this.#authorize(request, caller)
+  async receive(request: Request, caller: Caller, body?: AsyncIterable<Uint8Array>): Promise<void> {
+    const { permit, chunks } = await this.#authorize(request, caller, body)
     this.#fetcher.setArriving(permit, true)
     const { log } = this.#dependencies.host
     const isFirst = this.#announced.delete(snapshotKey(permit))
@@ -311,9 +311,13 @@ export class FolderService implements FolderAccess {
   }
 
   /** Accepts a folder that its owner signed for this node, a child's folder at its controller, or a keeper's copy. */
-  async #authorize(request: Request, { peer }: Caller): Promise<{ permit: Permit; chunks: readonly Uint8Array[] }> {
+  async #authorize(
+    request: Request,
+    { peer }: Caller,
+    body?: AsyncIterable<Uint8Array>,
+  ): Promise<{ permit: Permit; chunks: readonly Uint8Array[] }> {
     const { self } = this.#dependencies.host
-    const { permit, chunks } = await this.#read(request)
+    const { permit, chunks } = await this.#read(request, body)
     if (permit.origin !== self && peer !== self) await this.#requireWelcome(permit, peer)
     this.#usedAtMs = performance.now()
     return { permit, chunks }
@@ -328,8 +332,8 @@ export class FolderService implements FolderAccess {
     return job
   }
 
-  async #read(request: Request): Promise<ChunkMessage & { permit: Permit }> {
-    const { statement, ...message } = await readChunkMessage(request)
+  async #read(request: Request, body?: AsyncIterable<Uint8Array>): Promise<ChunkMessage & { permit: Permit }> {
+    const { statement, ...message } = await readChunkMessage(request, body)
     if (statement === undefined) throw new RoostError('SIGNATURE_REQUIRED', 'the body has no field `statement`')
     return { ...message, permit: verifyPermit(decodeStatement(statement), updateIn(request), this.#dependencies) }
   }

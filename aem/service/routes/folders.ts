@@ -124,7 +124,9 @@ export function folderRoutes({ folders, savedFiles }: RouteHandlers) {
       return context.json({ ...missing, chunks: [...missing.chunks] }, 200)
     })
     .openapi(routes.upload, async (context) => {
-      await folders.receive(context.req.raw, context.env.caller)
+      const { caller, chunks } = context.env
+      // The server has read a body of unknown length already, to limit it.
+      await folders.receive(context.req.raw, caller, context.req.header('content-length') ? chunks : undefined)
       return context.json({}, 200)
     })
     .openapi(routes.replicate, async (context) =>
