@@ -100,12 +100,9 @@ function addJobRoutes(router: PlainRouter): void {
           .stringbool()
           .optional()
           .openapi({ description: 'Add `run` to your own jobs. It needs the scope `jobs`.' }),
-        unfetched: z
-          .stringbool()
-          .optional()
-          .openapi({
-            description: 'List only your ended jobs whose files have not been fetched, without the children of jobs.',
-          }),
+        unfetched: z.stringbool().optional().openapi({
+          description: 'List only your ended jobs whose files have not been fetched, without the children of jobs.',
+        }),
       }),
       reply: jobListSchema,
     },
