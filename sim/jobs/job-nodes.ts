@@ -210,6 +210,7 @@ export class JobNodes implements JobsGrid {
     this.services.delete(id)
     this.#daemons.delete(id)
     for (const disk of this.#groupDisks.get(id)!.values()) disk.crash(this.#simulation.rng.below(disk.queuedCount + 1))
+    this.machines.get(id)!.loseDaemon()
     if (withPower) this.machines.get(id)!.loseProcesses()
   }
 

@@ -165,6 +165,11 @@ export class Machine {
     return [...this.processes.values()].filter((process) => process.exit === undefined).map((process) => process.order)
   }
 
+  /** Stops reporting exits to a daemon that has died. The next one finds them when it recovers. */
+  loseDaemon(): void {
+    this.#onExit = () => undefined
+  }
+
   /** Creates the stores and launcher for a new daemon. Their data and processes outlive it. */
   begin(
     env: MachineTime,

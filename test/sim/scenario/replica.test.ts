@@ -4,6 +4,7 @@ import { MemoryDisk, type StoredReplica } from '../../../overlay/replica/index.t
 import { play, type PlayOptions, type Report } from '../../../sim/play.ts'
 import { SCENARIOS } from '../../../sim/scenario/index.ts'
 import { SLOW } from '../../support/long-test.ts'
+import { searchSeeds } from '../../support/planted-bugs.ts'
 
 afterEach(() => vi.restoreAllMocks())
 
@@ -39,6 +40,7 @@ test(
       const stored: StoredReplica | undefined = whole.call(this)
       return stored && { ...stored, entries: stored.entries.slice(0, -40) }
     })
-    await expect(run(4, { given })).rejects.toMatchObject({ code: 'SIMULATION_VIOLATION' })
+    const search = searchSeeds((seed) => run(seed, { given }), { first: 4, last: 20 })
+    await expect(search).rejects.toMatchObject({ code: 'SIMULATION_VIOLATION' })
   },
 )
