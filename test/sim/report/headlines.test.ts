@@ -5,6 +5,7 @@ import { outlineOf, textOf, valuesOf, type Values } from '../../../sim/report/in
 import { SECTIONS } from '../../../sim/report/labels/lookup.ts'
 import { SCENARIOS } from '../../../sim/scenario/index.ts'
 import { simulate, type SimulateOptions } from '../../../sim/simulate.ts'
+import { Repair } from '../../../xfs/protocol/index.ts'
 
 const QUERIES = { nodes: 30, cycles: 6, queries: 12, share: 0.3, churn: 0.02, protocol: 'roost' }
 const MEMBERS = { nodes: 20, cycles: 10, kill: '0.2@2' }
@@ -106,7 +107,7 @@ const PAIRS: [string, SimulateOptions, SimulateOptions, { rise?: string[]; fall?
     'files',
     { nodes: 5, cycles: 2, faults: 0 },
     { faults: 0.5, latency: 'uniform:20-80', loss: 0.1 },
-    { fall: ['files.answered'], rise: ['files.repairedMs'] },
+    { fall: ['files.answered'] },
   ],
   [
     'jobs',
@@ -160,9 +161,25 @@ test('files.replacedMs gets worse if a death is noticed late', async () => {
   expect(await run()).toBeGreaterThan(good + lateMs / 2)
 })
 
+// Faults also leave fewer files to repair, so they can move this time either way.
+test('files.repairedMs gets worse if repair misses most of its rounds', async () => {
+  const run = async () => {
+    const { sections } = await simulate('files', { nodes: 5, cycles: 2, faults: 0 })
+    return figureOf(valuesOf(sections), 'files.repairedMs')
+  }
+  const good = await run()
+  const { round } = Repair.prototype
+  let roundsCount = 0
+  const spy = vi.spyOn(Repair.prototype, 'round').mockImplementation(async function (this: Repair, ...args) {
+    return ++roundsCount % 20 === 0 && round.apply(this, args)
+  })
+  onTestFinished(() => spy.mockRestore())
+  expect(await run()).toBeGreaterThan(2 * good)
+})
+
 test('every headline measure has a run in which it comes out bad', () => {
   const tested = new Set(PAIRS.flatMap(([, , , { rise = [], fall = [] }]) => [...rise, ...fall]))
-  tested.add('files.replacedMs')
+  tested.add('files.replacedMs').add('files.repairedMs')
   const headlines = [...SECTIONS.values()].flatMap((style) => style.headlines ?? [])
   expect(headlines.filter((path) => !tested.has(path) && !TESTED_ELSEWHERE.test(path))).toEqual([])
 })
