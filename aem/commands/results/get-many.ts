@@ -29,6 +29,8 @@ export async function getCommand(
   words: readonly string[],
   options: GetCommandOptions,
 ): Promise<void> {
+  if (Number.isNaN(options.unit)) throw new RoostError('USAGE', '--unit must be a whole number')
+  if (Number.isNaN(options.attempt)) throw new RoostError('USAGE', '--attempt must be a whole number')
   if (options.unfetched ? words.length > 0 : words.length === 0)
     throw new RoostError('USAGE', 'give either jobs or --unfetched', { hint: 'for example, `roost get @last`' })
   const { jobs, paths } = options.unfetched

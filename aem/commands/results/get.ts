@@ -49,8 +49,6 @@ export async function get(
   names: readonly string[],
   options: GetOptions,
 ): Promise<void> {
-  if (Number.isNaN(options.unit)) throw new RoostError('USAGE', '--unit must be a whole number')
-  if (Number.isNaN(options.attempt)) throw new RoostError('USAGE', '--attempt must be a whole number')
   if (options.all && names.length > 0) throw new RoostError('USAGE', 'give either --all or paths, not both')
   const plan = selectUnits(await findPlan(context, name, options.attempt), options)
   if (plan.hasEnded && leftOutOf(context, plan.id)) {
