@@ -22,7 +22,7 @@ describe.skipIf(NO_OWNERS)('a laptop in a grid with one other machine', () => {
     // With the default data directory, the last test can unset the variable.
     bob.env['ROOST_DATA'] = join(bob.home, '.local/share/roost')
     const { stdout, stderr } = await bob.run('join', '--client', (await alice.json('invite')).ticket)
-    expect(stdout, stderr).toContain('client: runs and stores nothing')
+    expect(stdout, stderr).toContain('it is a client, which lends nothing')
     await bob.json('down')
     laptop = await bob.up()
   })
